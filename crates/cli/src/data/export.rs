@@ -63,13 +63,14 @@ impl Export {
         } else {
             TextFormat::JsonLines
         };
-        let export = export.overwrite(self.overwrite);
+        let has_files = self.sqlite.is_some() || self.to.is_some();
+        let export = with_progress(export.overwrite(self.overwrite), has_files);
         let exported = match (&self.sqlite, &self.to) {
             #[cfg(feature = "sqlite")]
-            (Some(file), _) => with_progress(export).write_sqlite(file),
+            (Some(file), _) => export.write_sqlite(file),
             #[cfg(not(feature = "sqlite"))]
             (Some(_), _) => return Err(crate::failure::no_sqlite()),
-            (None, Some(folder)) => with_progress(export).write_folder(format, folder),
+            (None, Some(folder)) => export.write_folder(format, folder),
             (None, None) => {
                 return match export.write_stream(format, io::stdout()) {
                     Err(ExportError::Write { cause, .. })
@@ -77,9 +78,7 @@ impl Export {
                     {
                         Ok(())
                     }
-                    written => written
-                        .map(|one| warn_of_ignored(&one))
-                        .map_err(with_status),
+                    written => written.map(drop).map_err(with_status),
                 };
             }
         };
@@ -90,7 +89,6 @@ impl Export {
                 name.display(),
                 HumanCount(one.documents)
             );
-            warn_of_ignored(&one);
         }
         if self.collections.is_empty() {
             eprintln!(
@@ -102,20 +100,15 @@ impl Export {
     }
 }
 
-fn warn_of_ignored(exported: &export::Exported) {
-    if !exported.ignored.is_empty() {
-        eprintln!(
-            "warning: the type of `{}` lacks the stored fields {:?}, so they were left out. The \
-             plain `bonsaidb` binary exports them from the folder",
-            exported.collection,
-            Vec::from_iter(&exported.ignored)
-        );
-    }
-}
-
-fn with_progress(export: export::Export<'_>) -> export::Export<'_> {
-    let mut progress = Progress::new("export", None);
+/// Warns of lost fields at once, since a later collection may fail.
+fn with_progress(export: export::Export<'_>, shows_counts: bool) -> export::Export<'_> {
+    let (mut progress, mut warned) = (Progress::new("export", None), None);
     export.on_progress(move |now| {
+if !now.ignored.is_empty() && warned.as_ref() != Some(&now.collection) {
+    warned = Some(now.collection.clone());
+    progress.warn(&format!("the type of `{}` lacks the stored fields {:?}, so they were left out. The plain `bonsaidb` binary exports them from the folder", now.collection, Vec::from_iter(&now.ignored)));
+}
+if !shows_counts { return ControlFlow::Continue(()); }
         progress.show(
             format!(
                 "{}   {} read   {} written",

@@ -99,6 +99,12 @@ impl JsonDocuments {
         self.lend(|new| Ok(json::ask(json, new.slot())))
     }
 
+    /// Returns the details of the type's refusal of `json`.
+    #[doc(hidden)]
+    pub fn failure(self, json: json::Json<'_>) -> Option<json::Failure> {
+        self.lend(|new| Ok(json::failure(json, new.slot()))).ok()?
+    }
+
     /// Returns stored contents after a [merge patch](crate::value::json::patch).
     ///
     /// # Errors

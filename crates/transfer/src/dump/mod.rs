@@ -22,11 +22,12 @@ use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
 use bonsaidb_core::internal::request::change::{ChangeRequest, Subject};
 use bonsaidb_core::internal::request::page::{Page, Pages, Selection};
 use bonsaidb_core::internal::request::{Request, Response, Service};
+use bonsaidb_core::schema::view::{Serialized, ViewUpdatePolicy};
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_core::{Error, Result, StorageErrorKind};
 
 use self::envelope::EnvelopeWriter;
-use self::manifest::{Manifest, Outline, Trailer, is_expiring_target, short_name};
+use self::manifest::{Manifest, Outline, Trailer, short_name};
 
 /// Opening a cursor reads one page. Small pages let all cursors open between two commits.
 const PAGE_BYTES: usize = 4 << 10;
@@ -183,10 +184,7 @@ fn open_cursors(
         let mut all = Selection::documents(name, Range::default(), Sort::Ascending, None, true);
         if let Selection::Find { query, .. } = &mut all {
             // Until an expired target is deleted, its referrers stay. Without it, they would be orphans.
-            let is_referenced =
-                |key: &ForeignKey| key.target == *name && names.contains(&key.index.collection);
-            query.lists_expired = is_expiring_target(schematic, name)
-                && schematic.foreign_keys().iter().any(is_referenced);
+            query.lists_expired = may_be_referenced(schematic, name, names);
         }
         database.scan(all, PAGE_BYTES)
     };
@@ -201,4 +199,25 @@ fn open_cursors(
             return Ok((cursors, is_shared));
         }
     }
+}
+
+/// Returns whether one of `others` may have a foreign key to a collection that expires.
+fn may_be_referenced(
+    schematic: &Schematic,
+    name: &CollectionName,
+    others: &[CollectionName],
+) -> bool {
+    let refers = |key: &ForeignKey| key.target == *name && others.contains(&key.index.collection);
+    // The plain binary knows no foreign keys, but each has an eager index.
+    let may_refer = |other: &CollectionName| {
+        let expiry = schematic.expiry_index(other).map(Serialized::view_name);
+        schematic
+            .collection(other)
+            .is_ok_and(|definition| definition.json.is_none())
+            && schematic.views_in_collection(other).any(|view| {
+                view.update_policy() == ViewUpdatePolicy::Eager && Some(view.view_name()) != expiry
+            })
+    };
+    schematic.expiry_index(name).is_some()
+        && (schematic.foreign_keys().iter().any(refers) || others.iter().any(may_refer))
 }

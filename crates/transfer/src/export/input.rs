@@ -1,5 +1,6 @@
 //! The input of an export: the envelopes of a dump, or their rows, with progress reports and a record of unreadable documents.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{BufRead, BufReader, BufWriter, Seek, Write};
 use std::ops::ControlFlow;
@@ -7,7 +8,7 @@ use std::path::Path;
 
 use super::error::{ExportError, Result, writing};
 use crate::dump::envelope::Envelope;
-use crate::dump::manifest::{Outline, Trailer};
+use crate::dump::manifest::Outline;
 use crate::dump::reader::{DumpReader, Line};
 use crate::relational::column_type::Datum;
 use crate::relational::inference::Inference;
@@ -27,6 +28,8 @@ pub struct Progress {
     pub read: u64,
     /// The number of documents written.
     pub written: u64,
+    /// The [fields that are left out](super::Exported::ignored), once all documents are read.
+    pub ignored: BTreeSet<String>,
 }
 
 pub type Callback<'a> = Box<dyn FnMut(&Progress) -> ControlFlow<()> + Send + 'a>;
@@ -35,8 +38,7 @@ pub struct Input<'a> {
     reader: DumpReader<'a>,
     pub callback: Callback<'a>,
     pub progress: Progress,
-    /// That of the last complete collection.
-    pub trailer: Trailer,
+
     /// The number of unreadable documents in all collections so far.
     pub unreadable: u64,
     first_unreadable: Vec<String>,
@@ -56,7 +58,7 @@ impl<'a> Input<'a> {
             reader,
             callback: Box::new(|_| ControlFlow::Continue(())),
             progress: Progress::default(),
-            trailer: Trailer::default(),
+
             unreadable: 0,
             first_unreadable: Vec::new(),
         }
@@ -72,10 +74,10 @@ impl<'a> Input<'a> {
             collection: outline.name.clone(),
             ..Progress::default()
         };
-        self.trailer = loop {
+        self.progress.ignored = loop {
             let line = match self.reader.read()? {
                 Line::Envelope(line) => line,
-                Line::End(trailer) => break trailer,
+                Line::End(trailer) => break trailer.ignored,
             };
             let envelope = Envelope::parse(line)?;
             let is_written = visit(line, envelope)?;

@@ -194,7 +194,7 @@ impl Exported {
             collection: input.progress.collection.clone(),
             name,
             documents: input.progress.written,
-            ignored: input.trailer.ignored.clone(),
+            ignored: input.progress.ignored.clone(),
         }
     }
 }

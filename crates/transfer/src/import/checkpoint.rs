@@ -94,8 +94,8 @@ impl Checkpoints {
         Ok(Some(this))
     }
 
-    /// Returns the position from which each shard continues.
-    pub fn positions(&self, start: Start) -> Result<Vec<Checkpoint>> {
+    /// Returns the position from which each shard continues. `only_inserts` means that an existing id is an error.
+    pub fn positions(&self, start: Start, only_inserts: bool) -> Result<Vec<Checkpoint>> {
         let name = &self.name;
         let generation = self
             .shards
@@ -127,6 +127,16 @@ impl Checkpoints {
                 "`{name}` has no checkpoint, but the import of `{other}` is unfinished: to \
                  continue that one, pass its `name`"
             ))),
+            (Start::Restart, _)
+                if !only_inserts
+                    && current
+                        .iter()
+                        .any(|one| one.has_numbered && !one.is_finished) =>
+            {
+                Err(Error::Checkpoint(format!(
+                    "the unfinished import of `{name}` has assigned ids, which a `restart` would take for those of other rows: continue it with `resume`, or delete its documents and omit `existing`"
+                )))
+            }
             (Start::New, _) if generation > 0 && current.iter().any(|one| !one.is_finished) => {
                 Err(Error::Checkpoint(format!(
                     "an import of `{name}` is unfinished after {} rows: continue it with \

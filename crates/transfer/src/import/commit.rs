@@ -79,6 +79,8 @@ pub struct Outcome {
     /// The reason why the batch is not stored.
     pub refusal: Option<Refusal>,
     pub(super) checkpoints: Option<Checkpoints>,
+    /// The paths that were left out on purpose.
+    pub(super) omitted: BTreeSet<String>,
     /// Whether the references of the batch are still to be checked.
     pub(super) is_deferred: bool,
 }
@@ -118,6 +120,7 @@ impl Committer<'_> {
         let mut outcome = Outcome {
             ignored: converted.ignored.clone(),
             warnings: converted.warnings.clone(),
+            omitted: converted.omitted.clone(),
             ..Outcome::default()
         };
         outcome.refusal = match converted.bad_row.clone() {

@@ -83,7 +83,7 @@ impl<R: Read> Csv<R> {
             name: (*name).to_owned(),
             role: match *name {
                 "_doc" => Role::Document,
-                "_absent" => Role::Ignored,
+
                 _ if Some(name) == id => Role::IdAndField,
                 _ => Role::Field,
             },

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
 use bonsaidb_core::internal::catalog::reference_field::{ForeignKey, OnDelete};
+use bonsaidb_core::internal::expr::evaluate::Edited;
 use bonsaidb_core::internal::request::write::{Write, checkpoint_namespace};
 use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::internal::support::hex;
@@ -64,6 +65,7 @@ pub(super) fn imported<'a>(
 /// Deletes or clears the documents whose targets have expired. Returns whether there were any.
 pub(super) fn apply(
     database: &dyn Service,
+    schematic: &Schematic,
     key: &ForeignKey,
     documents: &[BorrowedDocument<'_>],
     targets: &[Vec<DocumentId>],
@@ -89,11 +91,15 @@ pub(super) fn apply(
         let (collection, header) = (key.index.collection.clone(), document.header.clone());
         transaction.push(match key.on_delete {
             OnDelete::Clear(clear) => {
-                let cleared =
-                    catch_unwind(AssertUnwindSafe(|| clear(&document.contents, &is_gone)));
-                Operation::update(
+                let (definition, stored) = (schematic.collection(&collection)?, &document.contents);
+                let edit = || {
+                    clear(stored, &is_gone).map(|new| definition.keep_edit(stored, Edited::to(new)))
+                };
+                let cleared = catch_unwind(AssertUnwindSafe(edit));
+                Operation::save(
                     collection,
-                    header,
+                    header.id,
+                    Some(header.revision),
                     cleared
                         .map_err(|_| Error::user_code("clearing a reference has panicked"))??,
                 )

@@ -79,7 +79,18 @@ impl<'a> Lines<'a> {
             .read_until(b'\n', &mut line)?
             > 0
         {
+            // `mongoexport --pretty` and `jq` indent all lines of a document but its first and its last.
+            let (mut is_open, mut further) = (line.trim_ascii_end() == b"{", 0);
+            while is_open && line.len() <= ROW_BYTES_MAX {
+                let start = line.len();
+                input
+                    .take((ROW_BYTES_MAX + 1 - start) as u64)
+                    .read_until(b'\n', &mut line)?;
+                is_open = line.get(start).is_some_and(u8::is_ascii_whitespace);
+                further += 1;
+            }
             self.push(&line)?;
+            self.number += further;
             line.clear();
         }
         Ok(())

@@ -1,5 +1,6 @@
 //! The two threads of an import: the reader cuts rows into batches and verifies those of earlier runs, and the writer commits them.
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
@@ -60,7 +61,9 @@ pub(super) fn run<D: Destination>(
     let checkpoints =
         destination.checkpoints(settings.name.as_ref().unwrap_or(&description.name))?;
     let positions = match &checkpoints {
-        Some(checkpoints) => checkpoints.positions(settings.start)?,
+        Some(checkpoints) => {
+            checkpoints.positions(settings.start, settings.existing == Existing::Fail)?
+        }
         None if settings.start == Start::Resume => {
             return Err(Error::Checkpoint(
                 "`resume` needs the permission to use the key-value store, which holds the \
@@ -85,6 +88,8 @@ pub(super) fn run<D: Destination>(
     let mut writer = Writer {
         unit: description.unit,
         in_flight: None,
+        unmatched: mapping.ignored.clone(),
+        expects_rows: description.size != Some(0),
         report: Report {
             is_resumable: checkpoints.is_some(),
             has_deferred_checks: !settings.skips_reference_checks
@@ -255,6 +260,10 @@ struct Writer {
     report: Report,
     /// The commit of the last batch, with the report before it.
     in_flight: Option<(PendingCommits, Report)>,
+    /// The paths to leave out that no row has had so far.
+    unmatched: BTreeSet<String>,
+    /// Whether an input without rows is suspicious. The program before a pipe may have failed.
+    expects_rows: bool,
 }
 
 impl Writer {
@@ -304,11 +313,29 @@ impl Writer {
             }
             self.wait_for_commit()?;
             reported = Instant::now();
+            if job.end.is_finished {
+                self.warn_of_input(job.end.rows);
+            }
             if observer(&self.report).is_break() && !job.end.is_finished {
                 return Err(Error::Cancelled);
             }
         }
         Ok(())
+    }
+
+    fn warn_of_input(&mut self, rows: u64) {
+        let warnings = &mut self.report.warnings;
+        if rows == 0 {
+            record_some(
+                warnings,
+                self.expects_rows
+                    .then(|| "the input has no rows".to_owned()),
+            );
+        } else if self.report.resumed == 0 {
+            let warning =
+                |path| format!("no document has the field `{path}` that is to be ignored");
+            record_some(warnings, self.unmatched.iter().map(warning));
+        }
     }
 
     /// Returns false if nothing is stored, because the report has new warnings that the user must see first.
@@ -339,6 +366,8 @@ impl Writer {
         let outcome = destination.store(prepared, commit)?;
         self.wait_for_commit()?;
         self.in_flight = pending.map(|commits| (commits, self.report.clone()));
+        self.unmatched
+            .retain(|path| !outcome.omitted.contains(path));
         self.report.stored += outcome.stored;
         self.report.skipped += outcome.skipped;
         self.report.has_deferred_checks |= outcome.is_deferred;
@@ -363,7 +392,8 @@ impl Writer {
                 if self.has_numbered && matches!(cause, core::Error::DocumentConflict(..)) {
                     cause = invalid(format_args!(
                         "{cause}. An earlier row without an id may have been given this one, so \
-                         nothing is skipped or replaced: put the rows with ids first"
+                         nothing is skipped or replaced. Move that document to an id above those of the \
+                         input, and continue with `resume`"
                     ));
                 }
                 Error::Row {

@@ -111,7 +111,7 @@ fn try_page(
             let targets = targets(schematic, key, &documents)?;
             if let Some(broken) = find_dangling(database, key, &documents, &targets)? {
                 let has_changed =
-                    may_change && expired::apply(database, key, &documents, &targets)?;
+                    may_change && expired::apply(database, schematic, key, &documents, &targets)?;
                 return Ok((!has_changed).then_some(Checked::Dangling(broken)));
             }
         }

@@ -169,6 +169,8 @@ impl<'a> Inference<'a> {
                 ids.map(|(name, values, role)| column(&name, values.column_type(), role)),
             );
         }
+        let has_versions =
+            self.has_other_versions || (!stores_definition && self.outline.version > 1);
         for (name, column_type, role) in [
             ("_doc", self.whole_documents, Role::Document),
             (
@@ -183,7 +185,7 @@ impl<'a> Inference<'a> {
             ),
             (
                 "_version",
-                self.has_other_versions.then_some(ColumnType::Integer),
+                has_versions.then_some(ColumnType::Integer),
                 Role::Version,
             ),
             (

@@ -3,8 +3,9 @@
 use std::time::SystemTime;
 
 use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
-use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::internal::Databases;
+use bonsaidb_local::{Database, Storage};
 use bonsaidb_transfer::import::{Import, JsonLines, SqliteFile};
 use serde::{Deserialize, Serialize};
 
@@ -123,4 +124,9 @@ fn an_export_before_the_deletion_has_no_orphans() {
         ["0"]
     );
     has_only_the_second(&file.import::<Shop>());
+
+    let plain = Storage::open(configuration().read_only()).unwrap();
+    has_only_the_second(
+        &File::export(&Databases(&plain).open_local("default").unwrap()).import::<Shop>(),
+    );
 }

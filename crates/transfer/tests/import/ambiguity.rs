@@ -122,3 +122,52 @@ fn one_import_has_one_meaning_of_its_times() {
         "either for all",
     );
 }
+
+#[test]
+fn an_empty_input_and_a_misspelt_path_get_a_warning() {
+    let warnings = |path, lines: &str| {
+        let import = Import::new().ignore(path);
+        json!(
+            import
+                .run(
+                    &mut JsonLines::new("", lines.as_bytes()),
+                    &open::<Note>(),
+                    "rows"
+                )
+                .unwrap()
+                .warnings
+        )
+    };
+    let line = r#"{"id": 1, "text": "a"}"#;
+    assert_eq!(
+        [warnings("text", line), warnings("id", line)],
+        [json!([]), json!([])]
+    );
+    assert!(warnings("txet", line).to_string().contains("`txet`"));
+    assert_eq!(warnings("text", ""), json!(["the input has no rows"]));
+}
+
+#[test]
+fn keys_of_a_map_do_not_merge() {
+    collection!({
+        struct Year {
+            months: std::collections::BTreeMap<u8, u8>,
+        }
+    });
+    let import = |line: &str| from_source::<Year>(&mut JsonLines::new("", line.as_bytes()));
+    fails(import(r#"{"months": {"1": 5, "01": 6}}"#), "that key twice");
+    assert_eq!(
+        import(r#"{"months": {"1": 5, "02": 6}}"#).unwrap()[0].months[&2],
+        6
+    );
+}
+
+#[test]
+fn the_column_of_absent_fields_is_read() {
+    let rows = from_csv::<Free>("a,b,_absent\n,,\"[\"\"a\"\"]\"").unwrap();
+    assert_eq!(json!(rows), json!([{"b": null}]));
+    fails(
+        from_csv::<Free>("name,_absent\nAda,ill"),
+        "column `_absent`",
+    );
+}

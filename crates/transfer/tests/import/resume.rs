@@ -12,7 +12,7 @@ use bonsaidb_core::schema::Schematic;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
 use bonsaidb_transfer::Result;
-use bonsaidb_transfer::import::{Csv, Import, Report};
+use bonsaidb_transfer::import::{Csv, Existing, Import, Report};
 use bonsaidb_transfer::internal::remote;
 
 use crate::support::{Note, all, fails, open, run};
@@ -240,5 +240,14 @@ fn no_damaged_call_panics_a_server() {
     fails(
         Import::new().run_remote(&mut source, &transport, &mut |_| ControlFlow::Continue(())),
         "line 2",
+    );
+}
+
+#[test]
+fn a_restart_does_not_take_assigned_ids_for_those_of_the_input() {
+    let restart = Import::new().restart().existing(Existing::Skip);
+    fails(
+        run(&restart, &interrupted(), "id,number\n1,7"),
+        "has assigned ids",
     );
 }

@@ -35,7 +35,7 @@ use serde::de::DeserializeOwned;
 
 pub use self::node::Json;
 use self::patch::Absent;
-pub use self::probe::{Answer, Probe};
+pub use self::probe::{Answer, Culprit, Failure, Probe};
 use self::read::{Mode, Reading, format_path};
 pub(crate) use self::slot::{Slot, Writable};
 use self::spans::Spans;
@@ -110,6 +110,11 @@ pub(crate) fn read_erased(json: Json<'_>, slot: &mut dyn Slot) -> Result<Vec<Str
 
 pub(crate) fn ask(json: Json<'_>, slot: &mut dyn Slot) -> Vec<Answer> {
     probe::answers(|| json.indexed(|json| slot.fill(Reading::new(Mode::Forms).root(json))))
+}
+
+pub(crate) fn failure(json: Json<'_>, slot: &mut dyn Slot) -> Option<Failure> {
+    let read = json.indexed(|json| slot.fill(Reading::new(Mode::Forms).root(json)));
+    Some(read.err()?.into_failure())
 }
 
 /// Reads a value that has no forms, such as the body of a request.

@@ -42,6 +42,24 @@ pub struct Answer {
     pub is_final: bool,
 }
 
+/// The error that has ended a read.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    /// The message, without a path.
+    pub reason: String,
+    /// What it is about, if serde says so.
+    pub culprit: Option<Culprit>,
+}
+
+/// The subject of an error that has no path to it.
+#[derive(Clone, Debug)]
+pub enum Culprit {
+    /// A required field that the object lacks.
+    MissingField(&'static str),
+    /// A text that names no variant.
+    UnknownVariant(String),
+}
+
 impl Display for Probe {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
@@ -100,6 +118,7 @@ pub(crate) struct Error {
     cause: serde_json::Error,
     /// Whether it is the refusal of a probe.
     is_answer: bool,
+    culprit: Option<Box<Culprit>>,
 }
 
 impl Error {
@@ -112,6 +131,21 @@ impl Error {
         Self {
             cause,
             is_answer: record(found, expected),
+            culprit: None,
+        }
+    }
+
+    fn about(cause: serde_json::Error, culprit: Culprit) -> Self {
+        Self {
+            culprit: Some(Box::new(culprit)),
+            ..cause.into()
+        }
+    }
+
+    pub(super) fn into_failure(self) -> Failure {
+        Failure {
+            reason: self.cause.to_string(),
+            culprit: self.culprit.map(|culprit| *culprit),
         }
     }
 }
@@ -121,6 +155,7 @@ impl From<serde_json::Error> for Error {
         Self {
             cause: error,
             is_answer: false,
+            culprit: None,
         }
     }
 }
@@ -136,6 +171,17 @@ impl std::error::Error for Error {}
 impl de::Error for Error {
     fn custom<T: Display>(message: T) -> Self {
         serde_json::Error::custom(message).into()
+    }
+
+    fn missing_field(name: &'static str) -> Self {
+        Self::about(de::Error::missing_field(name), Culprit::MissingField(name))
+    }
+
+    fn unknown_variant(name: &str, expected: &'static [&'static str]) -> Self {
+        Self::about(
+            de::Error::unknown_variant(name, expected),
+            Culprit::UnknownVariant(name.to_owned()),
+        )
     }
 
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {

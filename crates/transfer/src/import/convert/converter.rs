@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use bonsaidb_core::internal::catalog::FromJson;
-use bonsaidb_core::internal::value::json::{Answer, Json, Probe};
+use bonsaidb_core::internal::value::json::{Answer, Failure, Json, Probe};
 use bonsaidb_core::{Error, Result};
 use jiff::tz::TimeZone;
 
@@ -35,6 +35,8 @@ pub(super) struct Converter<'a> {
     pub types: Types<'a>,
     pub mapping: &'a Mapping,
     pub warnings: BTreeSet<String>,
+    /// Those of the [ignored paths](Mapping::ignored) that a row has had.
+    pub omitted: BTreeSet<String>,
     /// Whether the conversion has refused the last document, and not the type.
     pub has_refused: bool,
     zone: Option<TimeZone>,
@@ -50,6 +52,7 @@ impl<'a> Converter<'a> {
             types,
             mapping,
             warnings: BTreeSet::new(),
+            omitted: BTreeSet::new(),
             has_refused: false,
             zone: mapping
                 .zone
@@ -76,21 +79,29 @@ impl<'a> Converter<'a> {
         self.output.is_mismatch
     }
 
+    /// Returns the details of the type's refusal of the last document.
+    pub fn failure(&self) -> Option<Failure> {
+        self.types
+            .documents()
+            .ok()?
+            .failure(Json::unchecked(&self.output.json))
+    }
+
     /// Converts an item of a row.
     pub fn read(
         &mut self,
         item: &Item<'_>,
         cells: &[Cell<'_>],
-        has_id_field: bool,
+        id_field: Option<&str>,
     ) -> Result<Read> {
         let is_new = self.plans[0].is_none();
-        let mut read = self.attempt(item, cells, has_id_field, false);
+        let mut read = self.attempt(item, cells, id_field, false);
         let losses = |read: &Result<Read>| {
             read.as_ref()
                 .map_or(usize::MAX, |read| read.document.ignored.len())
         };
         if losses(&read) > 0 && self.output.has_choices {
-            let converted = self.attempt(item, cells, has_id_field, true);
+            let converted = self.attempt(item, cells, id_field, true);
             if read.is_err() || losses(&converted) < losses(&read) {
                 read = converted;
             }
@@ -99,7 +110,7 @@ impl<'a> Converter<'a> {
             // A type may choose by a value that is not known to be a tag, so the answers for other rows may not hold.
             Err(Error::InvalidJson { .. }) if !is_new => {
                 self.plans = [None, None];
-                self.read(item, cells, has_id_field)
+                self.read(item, cells, id_field)
             }
             read => {
                 read.inspect(|read| record_some(&mut self.warnings, read.warnings.iter().cloned()))
@@ -111,12 +122,13 @@ impl<'a> Converter<'a> {
         &mut self,
         item: &Item<'_>,
         cells: &[Cell<'_>],
-        has_id_field: bool,
+        id_field: Option<&str>,
         converts_choices: bool,
     ) -> Result<Read> {
         self.has_refused = true;
-        self.write(item, cells, has_id_field, converts_choices)?;
+        self.write(item, cells, id_field, converts_choices)?;
         self.has_refused = false;
+        self.omitted.append(&mut self.output.omitted);
         let document = self
             .types
             .documents()?
@@ -149,7 +161,7 @@ impl<'a> Converter<'a> {
         &mut self,
         item: &Item<'_>,
         cells: &[Cell<'_>],
-        has_id_field: bool,
+        id_field: Option<&str>,
         converts_choices: bool,
     ) -> Result<()> {
         let (types, out) = (self.types, &mut self.output);
@@ -165,7 +177,7 @@ impl<'a> Converter<'a> {
                 zone: self.zone.as_ref(),
                 cells,
                 converts_choices,
-                has_id_field,
+                id_field,
                 probe: [Probe::Bytes, Probe::Float][round % 2],
                 probes_doubt,
                 spelling: round / 2,

@@ -17,6 +17,7 @@ use crate::Cell;
 use crate::dump::envelope::Envelope;
 use crate::error::invalid;
 
+const ID_NAMES: [&str; 4] = ["_id", "id", "ID", "Id"];
 const PLACEHOLDER: &str = "an export's placeholder for an unreadable document";
 
 type Fields<'a> = [(Cow<'a, str>, Json<'a>)];
@@ -29,12 +30,17 @@ pub(super) fn read(converter: &mut Converter<'_>, cell: Cell<'_>, line: &str) ->
         Json::parse(line.as_bytes())?,
     );
     let fields = line.fields().unwrap_or_default();
-    let mut names = ["_id", "id"]
-        .into_iter()
-        .filter(|name| !mapping.ignored.contains(*name));
-    let id = names.find_map(|name| Some((name, field(&fields, name)?)));
+    let mut id = None;
+    for name in ID_NAMES {
+        match field(&fields, name) {
+            Some(_) if mapping.ignored.contains(name) => {
+                _ = converter.omitted.insert(name.to_owned());
+            }
+            found => id = id.or(Some(name).zip(found)),
+        }
+    }
     let mut read =
-        |json: Json<'_>| convert(converter, cell, json, false).map(|(document, _)| document);
+        |json: Json<'_>| convert(converter, cell, json, None).map(|(document, _)| document);
     let envelope = Envelope::from_fields(&fields)
         .filter(|envelope| envelope.is_complete() || is_partial_envelope(&mut read, line, &fields));
     let mut document = if let Some(envelope) = envelope {
@@ -42,14 +48,24 @@ pub(super) fn read(converter: &mut Converter<'_>, cell: Cell<'_>, line: &str) ->
         let is_export = envelope.is_complete()
             && mapping.ignored.is_empty()
             && !matches!(cell, Cell::ExtendedJson(_));
-        envelope.restore(types.schematic, types.name, &mut |json| match is_export
-            .then(|| types.documents()?.read_parsed(json))
-        {
-            Some(Ok(exact)) if exact.ignored.is_empty() => Ok(exact),
-            _ => read(json),
-        })?
+        let mut is_converted = false;
+        let restored = envelope.restore(types.schematic, types.name, &mut |json| {
+            is_converted = true;
+            match is_export.then(|| types.documents()?.read_parsed(json)) {
+                Some(Ok(exact)) if exact.ignored.is_empty() => Ok(exact),
+                _ => read(json),
+            }
+        })?;
+        if is_converted || mapping.ignored.iter().all(|path| path == "id") {
+            restored
+        } else {
+            // Stored bytes and older versions have the fields to leave out too.
+            let mut json = Vec::new();
+            types.documents()?.write(&restored.contents, &mut json)?;
+            read(Json::parse(&json)?)?
+        }
     } else {
-        let outcome = convert(converter, cell, line, true);
+        let outcome = convert(converter, cell, line, id.map(|(name, _)| name));
         let has_error_field = || types.declares("error") && outcome.is_ok();
         if fields.len() == 2 && has_only(&fields, &["id", "error"]) && !has_error_field() {
             match &outcome {
@@ -82,10 +98,10 @@ fn convert(
     converter: &mut Converter<'_>,
     cell: Cell<'_>,
     json: Json<'_>,
-    has_id_field: bool,
+    id_field: Option<&str>,
 ) -> Result<(FromJson, bool)> {
-    let read = json
-        .indexed(|json| converter.read(&Item::Value(Input::of_json(json)), &[cell], has_id_field));
+    let read =
+        json.indexed(|json| converter.read(&Item::Value(Input::of_json(json)), &[cell], id_field));
     let error = match read {
         Ok(read) => return Ok((read.document, read.omits_id)),
         Err(error) => error,
@@ -101,12 +117,7 @@ fn convert(
         return Err(error);
     }
     match converter.types.documents()?.read_parsed(json) {
-        Ok(exact)
-            if exact
-                .ignored
-                .iter()
-                .all(|path| ["id", "_id"].contains(&&**path)) =>
-        {
+        Ok(exact) if exact.ignored.iter().all(|path| ID_NAMES.contains(&&**path)) => {
             Ok((exact, false))
         }
         Err(own) if matches!(&own, Error::InvalidJson { field: same, .. } if same == field) => {

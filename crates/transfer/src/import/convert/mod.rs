@@ -12,6 +12,7 @@ mod input;
 mod line;
 mod list;
 mod mapping;
+mod metadata;
 pub(super) mod names;
 mod number;
 mod plan;
@@ -59,6 +60,7 @@ pub(super) struct Converted {
     pub contents: Vec<u8>,
     pub ignored: BTreeSet<String>,
     pub warnings: BTreeSet<String>,
+    pub omitted: BTreeSet<String>,
     /// The number and the error of the row at which the conversion has stopped.
     pub bad_row: Option<(u64, Error)>,
 }
@@ -87,7 +89,7 @@ impl Converted {
     fn fill(&mut self, types: Types<'_>, mapping: &Mapping, batch: &Batch) -> Result<()> {
         let mut converter = Converter::new(types, mapping, batch.bytes())?;
         let table = (!mapping.columns.is_empty())
-            .then(|| Table::new(mapping))
+            .then(|| Table::new(&mut converter))
             .transpose()?;
         if batch.numbers.len().saturating_mul(mapping.name_bytes()) > GROWTH_BYTES_MAX {
             return Err(Error::limit_exceeded("the batch is too large"));
@@ -96,11 +98,11 @@ impl Converted {
         for &number in &batch.numbers {
             cells.clear();
             cells.extend(all.by_ref().take(mapping.width()));
-            let document = match (&table, &cells[..]) {
+            let document = match (&table, &mut cells[..]) {
                 (Some(table), cells) if cells.len() == mapping.width() => {
                     table.convert(&mut converter, cells)
                 }
-                (None, &[cell @ (Cell::Json(text) | Cell::ExtendedJson(text))]) => {
+                (None, &mut [cell @ (Cell::Json(text) | Cell::ExtendedJson(text))]) => {
                     line::read(&mut converter, cell, text)
                 }
                 _ => Err(Error::invalid_request(
@@ -130,7 +132,11 @@ impl Converted {
                 contents: start..self.contents.len(),
             });
         }
-        self.warnings = converter.warnings;
+        if !self.documents.is_empty() {
+            self.warnings = converter.warnings;
+            self.warnings.extend(types.warning_of_steps());
+        }
+        self.omitted = converter.omitted;
         Ok(())
     }
 }

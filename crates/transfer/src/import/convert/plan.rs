@@ -22,7 +22,9 @@ pub(super) type Id = u32;
 pub(super) const ANY: Id = 0;
 /// A field that its struct is known to lack.
 pub(super) const UNDECLARED: Id = 1;
-pub(super) const ROOT: Id = 2;
+/// The fields of a time or a duration that is a struct, as a map.
+pub(super) const INTEGERS: Id = 2;
+pub(super) const ROOT: Id = 4;
 
 /// A position in a type.
 #[derive(Clone, Default)]
@@ -34,6 +36,8 @@ pub(super) struct Node {
     pub takes_text: Option<bool>,
     /// The content of an option or list, or the values of a map. For a struct, those of the map that it may flatten.
     pub element: Option<Id>,
+    /// The keys of a map, unless they are text.
+    pub key: Option<Scalar>,
     /// The described fields with their aliases, the variants, or the numbered parts of a tuple.
     declared: Vec<(String, Id)>,
     /// Whether it has no other fields.
@@ -54,6 +58,17 @@ pub(super) struct Field {
     pub node: Id,
     /// The name that the type reads, if it is another.
     pub renamed: Option<String>,
+    pub has_aliases: bool,
+}
+
+impl Field {
+    pub const fn new(node: Id) -> Self {
+        Self {
+            node,
+            renamed: None,
+            has_aliases: false,
+        }
+    }
 }
 
 pub(super) struct Plan(Vec<Node>);
@@ -65,7 +80,17 @@ impl Plan {
             takes_null: Some(true),
             ..Node::default()
         };
-        let mut plan = Self(vec![leaf(Target::Any), leaf(Target::Unread)]);
+        let integers = Node {
+            element: Some(INTEGERS + 1),
+            ..leaf(Target::Map)
+        };
+        let integer = leaf(Target::Scalar(Scalar::Signed(128)));
+        let mut plan = Self(vec![
+            leaf(Target::Any),
+            leaf(Target::Unread),
+            integers,
+            integer,
+        ]);
         plan.describe(ty, &mut Vec::new());
         plan
     }
@@ -110,7 +135,14 @@ impl Plan {
         node.target = match ty {
             Type::Option(_) => Target::Option,
             Type::List(_) | Type::Set(_) => Target::List(None),
-            Type::Map(_) => Target::Map,
+            Type::Map(_) => {
+                node.key = ty
+                    .children()
+                    .next()
+                    .and_then(scalar)
+                    .filter(|key| *key != Scalar::Text);
+                Target::Map
+            }
             Type::Struct(one) if scalar(ty).is_none() => {
                 one.fields
                     .iter()
@@ -184,18 +216,15 @@ impl Plan {
     pub fn declared(&self, id: Id, name: &str) -> Option<Field> {
         let all = &self[id].declared;
         if let Some((_, node)) = all.iter().find(|(other, _)| other == name) {
-            return Some(Field {
-                node: *node,
-                renamed: None,
-            });
+            return Some(Field::new(*node));
         }
         let name = Some(folded(name))
             .filter(|_| has_spellings(name) && self[id].target == Target::Struct)?;
         let mut similar = all.iter().filter(|(other, _)| folded(other) == name);
         let (found, node) = similar.next()?;
         similar.all(|(_, other)| other == node).then(|| Field {
-            node: *node,
             renamed: Some(found.clone()),
+            ..Field::new(*node)
         })
     }
 
@@ -207,14 +236,18 @@ impl Plan {
     }
 
     fn add_field(&mut self, id: Id, name: &str) -> Field {
-        let field = self.declared(id, name).unwrap_or_else(|| Field {
-            node: if self[id].is_closed {
+        let mut field = self.declared(id, name).unwrap_or_else(|| {
+            Field::new(if self[id].is_closed {
                 UNDECLARED
             } else {
                 self.add_unknown(id)
-            },
-            renamed: None,
+            })
         });
+        let names = self[id]
+            .declared
+            .iter()
+            .filter(|(_, node)| *node == field.node);
+        field.has_aliases = field.node > id && names.count() > 1; // An earlier node is a recursion.
         if self[id].fields.len() < NODES_MAX {
             self[id].fields.insert(name.to_owned(), field.clone());
         }

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use bonsaidb_core::internal::catalog::FromJson;
-use bonsaidb_core::internal::value::json::Json;
+use bonsaidb_core::internal::value::json::{Culprit, Failure, Json};
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::{Error, Result};
 
@@ -11,6 +11,7 @@ use super::converter::Converter;
 use super::id;
 use super::input::Input;
 use super::mapping::{Mapping, NO_SUCH_FIELD, bad_cell};
+use super::metadata::Metadata;
 use super::names::folded;
 use super::row::{Item, Part};
 use crate::Cell;
@@ -25,15 +26,22 @@ pub(super) struct Table<'a> {
     by_name: HashMap<String, usize>,
     /// The column that has whole documents.
     whole: Option<usize>,
+    metadata: Metadata,
 }
 
 impl<'a> Table<'a> {
-    pub fn new(mapping: &'a Mapping) -> Result<Self> {
+    pub fn new(converter: &mut Converter<'a>) -> Result<Self> {
+        let (mapping, version) = (converter.mapping, converter.types.version);
+        let metadata = Metadata::new(mapping, converter.types);
+        if version > 1 && metadata.version.is_none() {
+            converter.warnings.insert(format!("there is no column `_version`, so the rows are read as version {version} of the type"));
+        }
         let role = |column: &usize| mapping.columns[*column].role;
         let all = 0..mapping.columns.len();
         let mut fields: Vec<_> = all
             .clone()
             .filter(|one| !matches!(role(one), Role::Id | Role::Ignored | Role::Document))
+            .filter(|one| !metadata.has(*one))
             .collect();
         // A type that denies unknown fields stops at an id that it lacks.
         fields.sort_by_key(|column| role(column) == Role::IdAndField);
@@ -61,16 +69,24 @@ impl<'a> Table<'a> {
             fields: Part::group(mapping, &fields, 0),
             by_name,
             whole,
+            metadata,
         })
     }
 
-    pub fn convert(&self, converter: &mut Converter<'_>, cells: &[Cell<'_>]) -> Result<FromJson> {
-        let read = converter.read(&self.item(cells)?, cells, false);
+    pub fn convert(
+        &self,
+        converter: &mut Converter<'_>,
+        cells: &mut [Cell<'_>],
+    ) -> Result<FromJson> {
+        self.metadata
+            .apply(self.mapping, cells, |name| self.by_name.get(name).copied())?;
+        let cells = &*cells;
+        let read = converter.read(&self.item(cells)?, cells, None);
         let read = read.map_err(|error| {
             if converter.has_refused {
                 error
             } else {
-                self.explain(error, cells)
+                self.explain(error, converter.failure().as_ref(), cells)
             }
         })?;
         let (mut document, mut omits_id) = (read.document, read.omits_id || self.whole.is_some());
@@ -155,24 +171,18 @@ impl<'a> Table<'a> {
     }
 
     /// Adds the column to an error of the type, if that has its path, or quotes its value.
-    fn explain(&self, error: Error, cells: &[Cell<'_>]) -> Error {
+    fn explain(&self, error: Error, failure: Option<&Failure>, cells: &[Cell<'_>]) -> Error {
         let Error::InvalidJson { message, field } = &error else {
             return error;
         };
         let path = field.as_deref().unwrap_or_default();
-        let reason = message
-            .strip_prefix(path)
-            .unwrap_or(message)
-            .trim_start_matches(": ");
-        let missing = reason
-            .strip_prefix("missing field `")
-            .map(|name| format!("{path}.{name}"));
-        let is_quoted = |cell: &Cell<'_>| {
-            let (Cell::Text(text) | Cell::Untyped(text)) = cell else {
-                return false;
-            };
-            reason.contains(&format!(" `{text}`, "))
+        let reason = &**failure.map_or(message, |failure| &failure.reason);
+        let (missing, variant) = match failure.and_then(|failure| failure.culprit.as_ref()) {
+            Some(Culprit::MissingField(name)) => (Some(format!("{path}.{name}")), None),
+            Some(Culprit::UnknownVariant(name)) => (None, Some(&**name)),
+            None => (None, None),
         };
+        let is_quoted = |cell: &Cell<'_>| matches!(*cell, Cell::Text(text) | Cell::Untyped(text) if Some(text) == variant);
         let above = || {
             path.rmatch_indices(['.', '['])
                 .find_map(|(end, _)| self.column(&path[..end]))

@@ -439,6 +439,20 @@ fn parse_duration(text: &str) -> Option<SignedDuration> {
                 .or_else(|| part(&format!("{}d", days.parse::<u32>().ok()?)));
             days?.checked_add(part(clock)?)
         }
+        // In the ISO 8601 of PostgreSQL and Java, each number has its own sign.
+        None if text.starts_with('P') && text.contains('-') => {
+            let (days, clock) = text[1..].split_once('T').unwrap_or((&text[1..], ""));
+            let mut sum = SignedDuration::ZERO;
+            for (prefix, units) in [("P", days), ("PT", clock)] {
+                for unit in units.split_inclusive(char::is_alphabetic) {
+                    let (sign, unit) = unit
+                        .strip_prefix('-')
+                        .map_or(("", unit), |unit| ("-", unit));
+                    sum = sum.checked_add(part(&format!("{sign}{prefix}{unit}"))?)?;
+                }
+            }
+            Some(sum)
+        }
         None => part(text),
     }
 }

@@ -1,6 +1,7 @@
 //! The types of a collection's documents and ids.
 
 use bonsaidb_core::document::{BorrowedDocument, DocumentId};
+use bonsaidb_core::internal::catalog::steps::StepAction;
 use bonsaidb_core::internal::catalog::{FromJson, JsonDocuments};
 use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::internal::value::types::Type;
@@ -21,6 +22,7 @@ pub(in crate::import) struct Types<'a> {
     documents: Option<JsonDocuments>,
     pub(super) contents: &'a Type,
     pub(super) id: &'a KeyLayout,
+    pub(super) version: u16,
     /// Whether the rows come from this program, so that their work needs no bound.
     pub is_trusted: bool,
 }
@@ -35,6 +37,7 @@ impl<'a> Types<'a> {
             documents: definition.json,
             contents: &definition.document_type().contents,
             id: &definition.layout,
+            version: definition.version,
             is_trusted: false,
         })
     }
@@ -53,6 +56,17 @@ impl<'a> Types<'a> {
     /// Returns whether the documents are known to have a field.
     pub(super) fn declares(self, name: &str) -> bool {
         matches!(self.contents, Type::Struct(one) if one.field(name).is_some())
+    }
+
+    /// Returns a warning if steps have changed the documents, since the rows may be older.
+    pub(super) fn warning_of_steps(self) -> Option<String> {
+        let mut steps = self.schematic.steps().iter();
+        let last = steps
+            .rfind(|step| matches!(&step.action, StepAction::Each(name, _) if name == self.name))?;
+        Some(format!(
+            "the step `{}` runs once in a database. If these rows are older than it, import them into a new one that is opened with `defer_steps`",
+            last.name
+        ))
     }
 
     pub(super) fn has_expired(self, contents: &[u8]) -> bool {

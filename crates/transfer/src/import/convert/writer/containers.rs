@@ -1,5 +1,8 @@
 //! The writing of lists and objects, and the matching of their names with fields.
 
+use std::borrow::Cow;
+use std::collections::HashSet;
+
 use bonsaidb_core::Result;
 use bonsaidb_core::internal::value::json::Json;
 
@@ -10,10 +13,11 @@ use crate::import::convert::input::{Input, push_quoted};
 use crate::import::convert::list;
 use crate::import::convert::mapping::{NO_SUCH_FIELD, bad_cell};
 use crate::import::convert::names::{folded, spelling};
-use crate::import::convert::plan::{ANY, Field, Id, UNDECLARED};
+use crate::import::convert::plan::{ANY, Field, INTEGERS, Id, UNDECLARED};
 use crate::import::convert::row::{Entry, Item, Part};
 use crate::import::convert::scalar::Scalar;
 use crate::import::convert::target::Target;
+use crate::import::convert::time::{DurationForm, TimeForm};
 use crate::import::source::Role;
 
 /// The number of names after which a struct that flattens a map is not asked about each new one of a large object.
@@ -27,6 +31,9 @@ impl Writer<'_> {
         let (id, target) = match target {
             Target::List(_) | Target::Tuple if is_array => (id, target),
             Target::Struct | Target::Map | Target::Enum if !is_array => (id, target),
+            Target::Scalar(
+                Scalar::Time(TimeForm::Struct(_)) | Scalar::Duration(DurationForm::Struct),
+            ) if !is_array => (INTEGERS, Target::Map),
             _ if self.is_extended() || !self.context.mapping.ignored.is_empty() => {
                 if target == Target::Any {
                     (ANY, target)
@@ -40,7 +47,11 @@ impl Writer<'_> {
             }
         };
         if is_array {
-            return self.list(id, target, &mut json.children().map(Input::of_json));
+            return self.list(
+                id,
+                target,
+                &mut json.children().map(Input::of_json).map(Item::Value),
+            );
         }
         let (mut children, mut entries) = (json.children(), Vec::new());
         let not_unicode = || invalid("a text is not valid Unicode");
@@ -67,12 +78,12 @@ impl Writer<'_> {
             {
                 return Err(self.refusal(input, "expected a list of one dimension"));
             }
-            return self.list(id, target, &mut elements.into_iter());
+            return self.list(id, target, &mut elements.into_iter().map(Item::Value));
         }
         let element = self.plan.element(id);
         match (target, self.plan[element].target, input) {
             (Target::List(_), Target::Unknown, _) => {
-                self.list(id, target, &mut [Input::Null].into_iter())
+                self.list(id, target, &mut [Item::Value(Input::Null)].into_iter())
             }
             (Target::List(Some(_)), Target::Scalar(Scalar::Unsigned(8)), Input::Text(digits)) => {
                 self.scalar(
@@ -89,10 +100,10 @@ impl Writer<'_> {
         &mut self,
         id: Id,
         target: Target,
-        elements: &mut dyn Iterator<Item = Input<'_>>,
+        elements: &mut dyn Iterator<Item = Item<'_>>,
     ) -> Result<()> {
         self.out.json.push('[');
-        for (index, input) in elements.enumerate() {
+        for (index, item) in elements.enumerate() {
             let element = match target {
                 Target::Tuple => self.plan.field(id, &index.to_string()).node,
                 Target::List(_) => self.plan.element(id),
@@ -101,7 +112,7 @@ impl Writer<'_> {
             self.out.json.extend((index > 0).then_some(','));
             self.out.indexes.push((self.out.path.len(), index));
             let start = self.out.json.len();
-            self.write(element, &Item::Value(input))?;
+            self.write(element, &item)?;
             self.null_unless_written(start);
             self.out.indexes.pop();
         }
@@ -113,7 +124,13 @@ impl Writer<'_> {
     pub(super) fn columns(&mut self, id: Id, parts: &[Part<'_>]) -> Result<()> {
         let (item, start) = (Item::Columns(parts), self.out.json.len());
         let target = self.target(id, &Input::Json(Json::unchecked("{}")));
-        if !self.out.path.is_empty() && item.is_null(self.context.cells) {
+        // `mongoexport --fields tags.0,tags.1` gives each element a column.
+        let is_list = matches!(target, Target::List(_) | Target::Tuple)
+            && parts
+                .iter()
+                .enumerate()
+                .all(|(index, part)| part.entry().0.parse() == Ok(index));
+        if !is_list && !self.out.path.is_empty() && item.is_null(self.context.cells) {
             self.empty(id, target, &Input::Null);
             if self.out.json.len() > start || self.context.converts_choices {
                 return Ok(());
@@ -124,11 +141,15 @@ impl Writer<'_> {
             let inner = self.plan.element(id);
             return self.write(inner, &item);
         }
-        self.object(
-            id,
-            target,
-            &parts.iter().map(Part::entry).collect::<Vec<_>>(),
-        )
+        let mut entries: Vec<_> = parts.iter().map(Part::entry).collect();
+        if is_list {
+            let is_absent = |(_, item): &mut Entry<'_>| {
+                target == Target::List(None) && item.is_null(self.context.cells)
+            };
+            while entries.pop_if(is_absent).is_some() {}
+            return self.list(id, target, &mut entries.into_iter().map(|(_, item)| item));
+        }
+        self.object(id, target, &entries)
     }
 
     fn object(&mut self, id: Id, target: Target, entries: &[Entry<'_>]) -> Result<()> {
@@ -138,6 +159,9 @@ impl Writer<'_> {
             id
         };
         let target = if id == ANY { Target::Any } else { target };
+        if target == Target::Map {
+            self.check_keys(id, entries)?;
+        }
         let is_open = target == Target::Struct && !self.plan[id].is_closed;
         // The position of all fields that have none of their own.
         let rest = match target {
@@ -260,7 +284,8 @@ impl Writer<'_> {
     /// Returns the field of an entry, or `None` if it is left out.
     fn field(&mut self, object: &Object<'_>, name: &str, item: &Item<'_>) -> Result<Option<Field>> {
         let (id, mapping, cells) = (object.id, self.context.mapping, self.context.cells);
-        if mapping.ignored.contains(self.path()) {
+        if let Some(path) = mapping.ignored.get(self.path()) {
+            self.out.omitted.insert(path.clone());
             return Ok(None);
         }
         let is_in_map =
@@ -270,10 +295,7 @@ impl Writer<'_> {
             && (known.len().min(object.entries.len()) < HIDDEN_FIELDS_MAX
                 || known.contains_key(name));
         let mut field = match object.map {
-            Some(node) if object.is_map || (is_in_map && !is_own) => Field {
-                node,
-                renamed: None,
-            },
+            Some(node) if object.is_map || (is_in_map && !is_own) => Field::new(node),
             _ => self.plan.field(id, name),
         };
         if self.context.spelling > 0 && !is_in_map && self.plan.is_hidden(field.node) {
@@ -289,10 +311,11 @@ impl Writer<'_> {
                 .any(|(other, _)| other == own)
         };
         if field.renamed.as_ref().is_some_and(is_taken) {
-            field = Field {
-                node: object.map.unwrap_or(UNDECLARED),
-                renamed: None,
-            };
+            field = Field::new(object.map.unwrap_or(UNDECLARED));
+        }
+        if field.has_aliases && item.is_null(cells) && self.has_other_name(object, name, field.node)
+        {
+            return Ok(None);
         }
         let is_undeclared = field.node == UNDECLARED && !object.is_map;
         let is_only_id = match *item {
@@ -304,22 +327,44 @@ impl Writer<'_> {
                 return Err(bad_cell(mapping, cells, column, NO_SUCH_FIELD));
             }
             Item::Column(column) if cells[column] == Cell::Missing => return Ok(None),
-            _ => is_undeclared && self.out.indexes.is_empty() && self.is_id_field(object),
+            _ => {
+                is_undeclared
+                    && self.out.indexes.is_empty()
+                    && self.context.id_field == Some(self.path())
+            }
         };
         self.out.omits_id |= is_only_id;
         Ok((!is_only_id).then_some(field))
     }
 
-    /// Returns whether the current field has the id of a whole document.
-    fn is_id_field(&self, object: &Object<'_>) -> bool {
-        let has_other = || {
-            object
-                .entries
-                .iter()
-                .take(COMPARED_ENTRIES_MAX)
-                .any(|(name, _)| name == "_id")
-        };
-        self.context.has_id_field && (self.path() == "_id" || (self.path() == "id" && !has_other()))
+    /// Returns whether an empty entry gives way to another name of its field. A table has a column for each.
+    fn has_other_name(&self, object: &Object<'_>, name: &str, node: Id) -> bool {
+        object.entries.iter().take(COMPARED_ENTRIES_MAX).any(|(other, item)| {
+        let is_missing = matches!(*item, Item::Column(column) if self.context.cells[column] == Cell::Missing);
+        !is_missing && (**other < *name || !item.is_null(self.context.cells))
+            && self.plan.declared(object.id, other).is_some_and(|field| field.node == node)
+    })
+    }
+
+    /// Fails if two names are one key of a map, such as `1` and `01` for integers. The second would replace the first.
+    fn check_keys(&self, id: Id, entries: &[Entry<'_>]) -> Result<()> {
+        let mut seen = HashSet::new();
+        for (name, _) in entries {
+            let key = self.plan[id].key.and_then(|key| {
+                let mut json = String::new();
+                key.write(
+                    &Input::Untyped(name.as_ref().into()),
+                    self.hints(),
+                    &mut json,
+                )
+                .ok()
+                .map(|()| json)
+            });
+            if !seen.insert(key.map_or(Cow::Borrowed(&**name), Cow::Owned)) {
+                return Err(self.refusal(&Input::Text(name.clone()), "the map has that key twice"));
+            }
+        }
+        Ok(())
     }
 }
 

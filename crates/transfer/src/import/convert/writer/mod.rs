@@ -2,6 +2,7 @@
 
 mod containers;
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use bonsaidb_core::internal::value::json::{Json, Probe};
@@ -38,6 +39,8 @@ pub(super) struct Output {
     /// Whether a column of the id is no field.
     pub omits_id: bool,
     pub warnings: Vec<String>,
+    /// The paths that are left out on purpose.
+    pub omitted: BTreeSet<String>,
     /// Whether the pass has failed at a value of the wrong kind, which the type itself would refuse too.
     pub is_mismatch: bool,
     /// The names on the way to the current value, each after a dot. And the indexes of lists, with their offsets in that text.
@@ -53,8 +56,8 @@ pub(super) struct Context<'a> {
     pub cells: &'a [Cell<'a>],
     /// Whether the values of [choices](super::plan::Node::choices) are converted. A conversion could select another variant.
     pub converts_choices: bool,
-    /// Whether a field `_id` or `id` has the id.
-    pub has_id_field: bool,
+    /// The field of a whole document that has its id.
+    pub id_field: Option<&'a str>,
     pub probe: fn(Id) -> Probe,
     /// Whether the first [doubt](Output::doubt) gets its probe.
     pub probes_doubt: bool,
@@ -157,6 +160,10 @@ impl<'a> Writer<'a> {
             (_, &Input::Json(json)) => self.container(id, target, json)?,
             (Target::Any | Target::Unread, _) => self.any(id, target, input)?,
             (Target::Custom, _) => self.custom(id, input),
+            // DuckDB's list of texts `[true]` is also JSON.
+            (Target::Scalar(Scalar::Text), Input::Bool(flag)) if self.is_untyped() => {
+                push(format_args!("\"{flag}\""), &mut self.out.json);
+            }
             (Target::Tag | Target::Scalar(Scalar::Text), _) => self.scalar(Scalar::Text, input)?,
             _ => self.converted(id, target, input)?,
         }
@@ -418,6 +425,11 @@ impl<'a> Writer<'a> {
         if self.out.json.len() == start {
             self.out.json.push_str("null");
         }
+    }
+
+    fn is_untyped(&self) -> bool {
+        self.column
+            .is_some_and(|(column, _)| matches!(self.context.cells[column], Cell::Untyped(_)))
     }
 
     fn is_extended(&self) -> bool {
