@@ -104,11 +104,18 @@ impl Export {
 fn with_progress(export: export::Export<'_>, shows_counts: bool) -> export::Export<'_> {
     let (mut progress, mut warned) = (Progress::new("export", None), None);
     export.on_progress(move |now| {
-if !now.ignored.is_empty() && warned.as_ref() != Some(&now.collection) {
-    warned = Some(now.collection.clone());
-    progress.warn(&format!("the type of `{}` lacks the stored fields {:?}, so they were left out. The plain `bonsaidb` binary exports them from the folder", now.collection, Vec::from_iter(&now.ignored)));
-}
-if !shows_counts { return ControlFlow::Continue(()); }
+        if !now.ignored.is_empty() && warned.as_ref() != Some(&now.collection) {
+            warned = Some(now.collection.clone());
+            progress.warn(&format!(
+                "the type of `{}` lacks the stored fields {:?}, so they were left out. The \
+                 plain `bonsaidb` binary exports them from the folder",
+                now.collection,
+                Vec::from_iter(&now.ignored)
+            ));
+        }
+        if !shows_counts {
+            return ControlFlow::Continue(());
+        }
         progress.show(
             format!(
                 "{}   {} read   {} written",

@@ -31,7 +31,7 @@ const DEFAULT_FORMAT: Option<&str> = Some("pot");
 #[derive(Clone, Copy, Default)]
 pub struct Envelope<'a> {
     pub id: Option<Json<'a>>,
-    rev: Option<Json<'a>>,
+    pub rev: Option<Json<'a>>,
     pub doc: Option<Json<'a>>,
     pub version: Option<Json<'a>>,
     pub stored: Option<Json<'a>>,

@@ -134,7 +134,9 @@ impl Checkpoints {
                         .any(|one| one.has_numbered && !one.is_finished) =>
             {
                 Err(Error::Checkpoint(format!(
-                    "the unfinished import of `{name}` has assigned ids, which a `restart` would take for those of other rows: continue it with `resume`, or delete its documents and omit `existing`"
+                    "the unfinished import of `{name}` has assigned ids, which a `restart` would \
+                     take for those of other rows: continue it with `resume`, or delete its \
+                     documents and omit `existing`"
                 )))
             }
             (Start::New, _) if generation > 0 && current.iter().any(|one| !one.is_finished) => {

@@ -129,7 +129,7 @@ impl Import {
         )
     }
 
-    /// Like [`run`](Self::run), and calls `progress` on another thread: after each of the first batches, then four times a second, and at the end.
+    /// Like [`run`](Self::run), and calls `progress` on another thread: after each of the first batches, then at most four times a second, and at the end.
     ///
     /// It is also called before a batch that has new ignored fields or warnings. If it breaks then, that batch is not stored.
     ///
@@ -257,6 +257,11 @@ impl Import {
                 .collect(),
             zone: self.zone.clone(),
             has_json: Vec::new(),
+            former_names: self
+                .renamed
+                .iter()
+                .filter_map(|(name, _)| Some((name.clone(), find(name).ok()?)))
+                .collect(),
             columns,
             ids,
             renumbers: self.renumbers,

@@ -392,8 +392,8 @@ impl Writer {
                 if self.has_numbered && matches!(cause, core::Error::DocumentConflict(..)) {
                     cause = invalid(format_args!(
                         "{cause}. An earlier row without an id may have been given this one, so \
-                         nothing is skipped or replaced. Move that document to an id above those of the \
-                         input, and continue with `resume`"
+                         nothing is skipped or replaced. Move that document to an id above those \
+                         of the input, and continue with `resume`"
                     ));
                 }
                 Error::Row {

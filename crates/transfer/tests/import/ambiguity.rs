@@ -167,6 +167,15 @@ fn the_column_of_absent_fields_is_read() {
     let rows = from_csv::<Free>("a,b,_absent\n,,\"[\"\"a\"\"]\"").unwrap();
     assert_eq!(json!(rows), json!([{"b": null}]));
     fails(
+        from_csv::<Free>("name,_absent\nAda,[\"Bob\"]"),
+        "column `_absent`",
+    );
+    let mut csv = Csv::new("", &b"a,_absent\n,[\"a\"]"[..]).unwrap();
+    assert_eq!(
+        json!(with::<Free>(&Import::new().rename("a", "b"), &mut csv).unwrap()),
+        json!([{}])
+    );
+    fails(
         from_csv::<Free>("name,_absent\nAda,ill"),
         "column `_absent`",
     );

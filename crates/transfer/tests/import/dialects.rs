@@ -1,4 +1,4 @@
-//! What other tools write when they are given options.
+//! The dialects that other tools write when they are given options.
 
 use std::time::Duration;
 
@@ -17,6 +17,13 @@ fn documents_may_be_indented() {
 
 #[test]
 fn the_id_may_be_in_capitals() {
+    collection!({
+        struct Free(serde_json::Value);
+    });
+    assert_eq!(
+        from_source::<Free>(&mut JsonLines::new("", &br#"{"ID": "a"}"#[..])).unwrap()[0].0["ID"],
+        "a"
+    );
     let db = open::<Note>();
     Import::new()
         .run(&mut JsonLines::new("", &br#"{"ID": 7}"#[..]), &db, "rows")

@@ -50,7 +50,7 @@ fn csv_does_not_pass_for_another_version() {
 
 #[test]
 fn a_field_is_left_out_of_an_older_version() {
-    let line = br#"{"id": 1, "rev": "0-0", "doc": {"text": "secret", "number": 5}, "version": 1}"#;
+    let line = br#"{"id": 1, "rev": "0-0", "doc": {"text": [7], "number": 5}, "version": 1}"#;
     let rows = with::<Cents>(
         &Import::new().ignore("text"),
         &mut JsonLines::new("", &line[..]),
@@ -95,5 +95,25 @@ fn a_warning_says_how_a_step_reaches_older_rows() {
         all::<Note>(&Database::open::<Notes>(configuration()).unwrap())[0]
             .text
             .is_some()
+    );
+}
+
+#[test]
+fn a_field_may_have_the_name_of_the_version() {
+    collection!({
+        #[collection(previous = [Note])]
+        struct Counted {
+            #[serde(rename = "_version")]
+            count: u8,
+        }
+    });
+    impl From<Note> for Counted {
+        fn from(_: Note) -> Self {
+            Self { count: 0 }
+        }
+    }
+    assert_eq!(
+        from_csv::<Counted>("_version,_version_2\n7,2").unwrap()[0].count,
+        7
     );
 }

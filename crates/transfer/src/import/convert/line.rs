@@ -16,7 +16,11 @@ use super::row::Item;
 use crate::Cell;
 use crate::dump::envelope::Envelope;
 use crate::error::invalid;
+use crate::relational::table::object;
 
+const DEPTH_MAX: usize = 32;
+
+/// The fields with the id. The last two count only if the document does not keep them.
 const ID_NAMES: [&str; 4] = ["_id", "id", "ID", "Id"];
 const PLACEHOLDER: &str = "an export's placeholder for an unreadable document";
 
@@ -30,8 +34,11 @@ pub(super) fn read(converter: &mut Converter<'_>, cell: Cell<'_>, line: &str) ->
         Json::parse(line.as_bytes())?,
     );
     let fields = line.fields().unwrap_or_default();
+    let is_usual = ID_NAMES[..2]
+        .iter()
+        .any(|name| field(&fields, name).is_some());
     let mut id = None;
-    for name in ID_NAMES {
+    for &name in &ID_NAMES[..if is_usual { 2 } else { 4 }] {
         match field(&fields, name) {
             Some(_) if mapping.ignored.contains(name) => {
                 _ = converter.omitted.insert(name.to_owned());
@@ -48,22 +55,21 @@ pub(super) fn read(converter: &mut Converter<'_>, cell: Cell<'_>, line: &str) ->
         let is_export = envelope.is_complete()
             && mapping.ignored.is_empty()
             && !matches!(cell, Cell::ExtendedJson(_));
-        let mut is_converted = false;
-        let restored = envelope.restore(types.schematic, types.name, &mut |json| {
-            is_converted = true;
-            match is_export.then(|| types.documents()?.read_parsed(json)) {
-                Some(Ok(exact)) if exact.ignored.is_empty() => Ok(exact),
-                _ => read(json),
-            }
-        })?;
-        if is_converted || mapping.ignored.iter().all(|path| path == "id") {
-            restored
-        } else {
-            // Stored bytes and older versions have the fields to leave out too.
-            let mut json = Vec::new();
-            types.documents()?.write(&restored.contents, &mut json)?;
-            read(Json::parse(&json)?)?
-        }
+        // An older version is converted by its types, so the fields are left out before.
+        let doc = envelope
+            .doc
+            .filter(|_| mapping.ignored.iter().any(|path| path != "id"));
+        let doc = doc.map(|doc| without_ignored(converter, doc, "", 0));
+        let envelope = Envelope {
+            doc: doc.as_deref().map(Json::unchecked).or(envelope.doc),
+            ..envelope
+        };
+        envelope.restore(types.schematic, types.name, &mut |json| match is_export
+            .then(|| types.documents()?.read_parsed(json))
+        {
+            Some(Ok(exact)) if exact.ignored.is_empty() => Ok(exact),
+            _ => Ok(convert(converter, cell, json, None)?.0),
+        })?
     } else {
         let outcome = convert(converter, cell, line, id.map(|(name, _)| name));
         let has_error_field = || types.declares("error") && outcome.is_ok();
@@ -80,7 +86,7 @@ pub(super) fn read(converter: &mut Converter<'_>, cell: Cell<'_>, line: &str) ->
         let (mut document, omits_id) = outcome?;
         let is_id = |path: &mut String| id.is_some_and(|(name, _)| path == name);
         let is_dropped = document.ignored.extract_if(.., is_id).count() > 0 || omits_id;
-        if document.id.is_some() && !is_dropped {
+        if (document.id.is_some() || !is_usual) && !is_dropped {
             return Ok(document);
         }
         document
@@ -91,6 +97,39 @@ pub(super) fn read(converter: &mut Converter<'_>, cell: Cell<'_>, line: &str) ->
         types.keep_id(&mut document, name, id)?;
     }
     Ok(document)
+}
+
+/// Returns a value without the fields to ignore. `prefix` is its path and a dot.
+fn without_ignored(
+    converter: &mut Converter<'_>,
+    json: Json<'_>,
+    prefix: &str,
+    depth: usize,
+) -> String {
+    let ignored = &converter.mapping.ignored;
+    let first = ignored.range(prefix.to_owned()..).next();
+    if depth == DEPTH_MAX || !first.is_some_and(|path| path.starts_with(prefix)) {
+        return json.as_str().to_owned();
+    } else if json.as_str().starts_with('[') {
+        let items = json
+            .children()
+            .map(|item| without_ignored(converter, item, prefix, depth + 1));
+        return format!("[{}]", items.collect::<Vec<_>>().join(","));
+    }
+    let Some(fields) = json.fields() else {
+        return json.as_str().to_owned();
+    };
+    object(fields.iter().filter_map(|(name, value)| {
+        let path = format!("{prefix}{name}");
+        if ignored.contains(&path) {
+            converter.omitted.insert(path);
+            return None;
+        }
+        Some((
+            &**name,
+            without_ignored(converter, *value, &(path + "."), depth + 1),
+        ))
+    }))
 }
 
 /// Converts a document. Also returns whether its id is none of its fields.

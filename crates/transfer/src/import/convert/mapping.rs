@@ -25,6 +25,8 @@ pub(in crate::import) struct Mapping {
     /// The indexes of the id's columns, in the order of its fields.
     pub ids: Vec<usize>,
     pub renumbers: bool,
+    /// The indexes of the renamed columns, by their names in the source.
+    pub former_names: BTreeMap<String, usize>,
     /// The fields of whole documents that must not be left out.
     pub strict_fields: HashSet<String>,
     /// The paths of those that are left out on purpose.

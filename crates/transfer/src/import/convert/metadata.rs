@@ -25,9 +25,17 @@ impl Metadata {
                 .position(|one| one.name == name && one.role != Role::Ignored)
                 .filter(|_| !types.declares(name))
         };
+        // A field has the first choice of a name.
+        let find = |name, second| {
+            if mapping.columns.iter().any(|one| one.name == name) {
+                find(second).or_else(|| find(name))
+            } else {
+                None
+            }
+        };
         Self {
-            absent: find("_absent"),
-            version: find("_version").filter(|_| types.version > 1),
+            absent: find("_absent", "_absent_2"),
+            version: find("_version", "_version_2").filter(|_| types.version > 1),
             current_version: types.version,
         }
     }
@@ -36,13 +44,8 @@ impl Metadata {
         [self.absent, self.version].contains(&Some(column))
     }
 
-    /// Checks the version of a row, and marks the cells of its absent fields. `find` returns the column of a field.
-    pub fn apply(
-        self,
-        mapping: &Mapping,
-        cells: &mut [Cell<'_>],
-        find: impl Fn(&str) -> Option<usize>,
-    ) -> Result<()> {
+    /// Checks the version of a row, and marks the cells of its absent fields.
+    pub fn apply(self, mapping: &Mapping, cells: &mut [Cell<'_>]) -> Result<()> {
         let text = |column: Option<usize>| {
             let column = column.filter(|column| !cells[*column].is_null())?;
             let input = Input::of_cell(cells[column]).unwrap_or(Input::Null);
@@ -52,18 +55,24 @@ impl Metadata {
         if let Some((column, version)) = text(self.version)
             && version.parse() != Ok(current)
         {
-            let reason = format!(
-                "the type has version {current}. Only SQLite and JSON lines convert older ones: export those"
-            );
+            let reason =
+                format!("the type has version {current}, and a table of another is not converted");
             return Err(bad_cell(mapping, cells, column, &reason));
         }
         if let Some((column, names)) = text(self.absent) {
             let reason = "an export lists columns there. Use `rename` or `ignore`";
-            let names: Vec<String> = serde_json::from_str(&names)
+            let names: std::collections::BTreeSet<String> = serde_json::from_str(&names)
                 .map_err(|_| bad_cell(mapping, cells, column, reason))?;
-            for column in names.iter().filter_map(|name| find(name)) {
-                if cells[column].is_null() {
-                    cells[column] = Cell::Missing;
+            for name in names {
+                let absent = mapping
+                    .former_names
+                    .get(&name)
+                    .copied()
+                    .or_else(|| mapping.columns.iter().position(|one| one.name == name));
+                match absent.and_then(|absent| cells.get_mut(absent)) {
+                    Some(cell) if cell.is_null() => *cell = Cell::Missing,
+                    Some(_) => {}
+                    None => return Err(bad_cell(mapping, cells, column, reason)),
                 }
             }
         }

@@ -34,7 +34,10 @@ impl<'a> Table<'a> {
         let (mapping, version) = (converter.mapping, converter.types.version);
         let metadata = Metadata::new(mapping, converter.types);
         if version > 1 && metadata.version.is_none() {
-            converter.warnings.insert(format!("there is no column `_version`, so the rows are read as version {version} of the type"));
+            converter.warnings.insert(format!(
+                "there is no column `_version`, so the rows are read as version {version} of \
+                 the type"
+            ));
         }
         let role = |column: &usize| mapping.columns[*column].role;
         let all = 0..mapping.columns.len();
@@ -78,8 +81,7 @@ impl<'a> Table<'a> {
         converter: &mut Converter<'_>,
         cells: &mut [Cell<'_>],
     ) -> Result<FromJson> {
-        self.metadata
-            .apply(self.mapping, cells, |name| self.by_name.get(name).copied())?;
+        self.metadata.apply(self.mapping, cells)?;
         let cells = &*cells;
         let read = converter.read(&self.item(cells)?, cells, None);
         let read = read.map_err(|error| {
@@ -178,17 +180,20 @@ impl<'a> Table<'a> {
         let path = field.as_deref().unwrap_or_default();
         let reason = &**failure.map_or(message, |failure| &failure.reason);
         let (missing, variant) = match failure.and_then(|failure| failure.culprit.as_ref()) {
-            Some(Culprit::MissingField(name)) => (Some(format!("{path}.{name}")), None),
+            Some(Culprit::MissingField(_)) => (Some(path), None),
             Some(Culprit::UnknownVariant(name)) => (None, Some(&**name)),
             None => (None, None),
         };
-        let is_quoted = |cell: &Cell<'_>| matches!(*cell, Cell::Text(text) | Cell::Untyped(text) if Some(text) == variant);
+        let is_quoted = |cell: &Cell<'_>| match *cell {
+            Cell::Text(text) | Cell::Untyped(text) => Some(text) == variant,
+            _ => false,
+        };
         let above = || {
             path.rmatch_indices(['.', '['])
                 .find_map(|(end, _)| self.column(&path[..end]))
         };
         let empty = missing
-            .and_then(|path| self.column(&path))
+            .and_then(|path| self.column(path))
             .filter(|column| cells[*column].bytes() == 0);
         let found = empty
             .map(|column| (column, "the field is no `Option`, and has no default"))

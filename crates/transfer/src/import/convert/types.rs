@@ -64,7 +64,8 @@ impl<'a> Types<'a> {
         let last = steps
             .rfind(|step| matches!(&step.action, StepAction::Each(name, _) if name == self.name))?;
         Some(format!(
-            "the step `{}` runs once in a database. If these rows are older than it, import them into a new one that is opened with `defer_steps`",
+            "the step `{}` runs once in a database. If these rows are older than it, import \
+             them into a new one that is opened with `defer_steps`",
             last.name
         ))
     }

@@ -130,7 +130,8 @@ impl Writer<'_> {
                 .iter()
                 .enumerate()
                 .all(|(index, part)| part.entry().0.parse() == Ok(index));
-        if !is_list && !self.out.path.is_empty() && item.is_null(self.context.cells) {
+        let may_be_empty = is_list && target == Target::List(None);
+        if !may_be_empty && !self.out.path.is_empty() && item.is_null(self.context.cells) {
             self.empty(id, target, &Input::Null);
             if self.out.json.len() > start || self.context.converts_choices {
                 return Ok(());
@@ -339,11 +340,25 @@ impl Writer<'_> {
 
     /// Returns whether an empty entry gives way to another name of its field. A table has a column for each.
     fn has_other_name(&self, object: &Object<'_>, name: &str, node: Id) -> bool {
-        object.entries.iter().take(COMPARED_ENTRIES_MAX).any(|(other, item)| {
-        let is_missing = matches!(*item, Item::Column(column) if self.context.cells[column] == Cell::Missing);
-        !is_missing && (**other < *name || !item.is_null(self.context.cells))
-            && self.plan.declared(object.id, other).is_some_and(|field| field.node == node)
-    })
+        let (cells, parent) = (
+            self.context.cells,
+            self.path().strip_suffix(name).unwrap_or_default(),
+        );
+        let mut entries = object.entries.iter().take(COMPARED_ENTRIES_MAX);
+        entries.any(|(other, item)| {
+            let is_missing = matches!(*item, Item::Column(at) if cells[at] == Cell::Missing);
+            !is_missing
+                && (**other < *name || !item.is_null(cells))
+                && self
+                    .plan
+                    .declared(object.id, other)
+                    .is_some_and(|field| field.node == node)
+                && !self
+                    .context
+                    .mapping
+                    .ignored
+                    .contains(&format!("{parent}{other}"))
+        })
     }
 
     /// Fails if two names are one key of a map, such as `1` and `01` for integers. The second would replace the first.
