@@ -159,7 +159,10 @@ def repository(folder, number=None):
                 value = Input(value)
                 require(database.get("has_revisions"), "unknown format")
                 value.varint()
-                yield database["name"], container.decode(), key(id, layout), value.read()
+                contents = value.read()
+                if contents.startswith(bytes.fromhex("f71c9b52e40da638c17f65d3")):  # A payer follows.
+                    contents = contents[20:]
+                yield database["name"], container.decode(), key(id, layout), contents
 
 
 def is_macos_metadata(path):

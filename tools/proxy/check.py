@@ -116,7 +116,7 @@ def open_websocket(path, origin):
     """Returns the status of the handshake. After a 101, the server's hello must arrive."""
     key = base64.b64encode(os.urandom(16)).decode()
     head = [f"GET {path} HTTP/1.1", f"Host: {URL.netloc}", "Connection: Upgrade", "Upgrade: websocket"]
-    head += ["Sec-WebSocket-Version: 13", f"Sec-WebSocket-Key: {key}", "Sec-WebSocket-Protocol: bonsaidb.9"]
+    head += ["Sec-WebSocket-Version: 13", f"Sec-WebSocket-Key: {key}", "Sec-WebSocket-Protocol: bonsaidb.10"]
     head += [f"Origin: {origin}"] if origin else []
     with connect() as connection, connection.makefile("rb") as stream:
         connection.sendall("\r\n".join([*head, "", ""]).encode())
@@ -126,14 +126,14 @@ def open_websocket(path, origin):
             return status
         digest = hashlib.sha1(f"{key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11".encode()).digest()
         expect(headers["Sec-WebSocket-Accept"], base64.b64encode(digest).decode())
-        expect(headers["Sec-WebSocket-Protocol"], "bonsaidb.9")
+        expect(headers["Sec-WebSocket-Protocol"], "bonsaidb.10")
 
         # The hello of docs/internals/protocol.md, in a binary message with a mask of zeros.
-        hello = b"bonsaidb.9" + os.urandom(16) + b"".join(limit.to_bytes(4, "little") for limit in (1 << 20, 16, 1 << 20))
+        hello = b"bonsaidb.10" + os.urandom(16) + b"".join(limit.to_bytes(4, "little") for limit in (1 << 20, 16, 1 << 20))
         frame = len(hello).to_bytes(3, "little") + bytes(5) + hello
         connection.sendall(bytes([0x82, 0x80 | len(frame)]) + bytes(4) + frame)
         opcode, length = stream.read(2)
-        expect((opcode, stream.read(length)[3:18]), (0x82, bytes(5) + b"bonsaidb.9"))
+        expect((opcode, stream.read(length)[3:19]), (0x82, bytes(5) + b"bonsaidb.10"))
         return status
 
 

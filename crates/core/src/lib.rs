@@ -59,8 +59,8 @@ mod value;
 pub use auth::statements as actionable;
 pub use catalog::api;
 pub use error::{
-    BrokenReference, Error, IncompleteView, NewerDocument, Refusal, Result, StepFailure,
-    StorageErrorKind, networking,
+    BrokenReference, Error, IncompleteView, NewerDocument, QuotaExceeded, Refusal, Result,
+    StepFailure, StorageErrorKind, networking,
 };
 pub use request::limits;
 pub use support::any_error::AnyError;

@@ -13,6 +13,7 @@
 
 mod alarm;
 mod callers;
+pub mod cascades;
 pub mod catalog;
 pub mod changes;
 pub mod changeset;
@@ -53,6 +54,7 @@ pub mod sync;
 pub mod tables;
 #[cfg(test)]
 mod testing;
+pub mod usage;
 pub mod user_code;
 mod varint;
 pub mod views;

@@ -2,7 +2,7 @@
 import { parse } from "./json.js";
 
 /** The base URL of the API. */
-export const API = new URL("../api", location.href.split("#")[0]).href;
+export const API = new URL("api", location.href.split("#")[0]).href;
 
 export const VIEWER_KEY = "bonsaidb-view-as";
 /** The user as whom this tab reads databases, if that is not the one who logged in. */

@@ -7,7 +7,7 @@ const quoted = (text) => (/^[-\w./:@=,]+$/.test(text) ? text : `'${text.replaceA
 
 /** The command that sends a request, for a terminal with a token in `TOKEN`. */
 export function curl(method, to, body, headers = []) {
-  const parts = ["curl", quoted(API + to), '-H "Authorization: Bearer $TOKEN"'];
+  const parts = ["curl", quoted(new URL("../api", API) + to), '-H "Authorization: Bearer $TOKEN"'];
   if (method !== (body === undefined ? "GET" : "POST")) parts.splice(1, 0, `-X ${method}`);
   parts.push(...headers.map((header) => `-H ${quoted(header)}`));
   if (body !== undefined) parts.push(`-d ${quoted(body)}`);

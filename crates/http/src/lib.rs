@@ -11,8 +11,8 @@ mod custom_apis;
 mod end_users;
 mod gateway;
 mod handlers;
-#[cfg(feature = "schemars")]
 mod joins;
+#[cfg(feature = "schemars")]
 mod json_schemas;
 mod live;
 mod lookup;

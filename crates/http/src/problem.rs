@@ -2,7 +2,7 @@
 
 use bonsaidb_core::internal::expr::syntax::ParseError;
 use bonsaidb_core::schema::InsertError;
-use bonsaidb_core::{Error, Refusal};
+use bonsaidb_core::{Error, QuotaExceeded, Refusal};
 use bonsaidb_local as local;
 use bonsaidb_transfer as transfer;
 use serde::{Deserialize, Serialize};
@@ -124,7 +124,8 @@ impl From<Error> for Problem {
             error => error.to_string(),
         };
         let retry_after = match &error {
-            Error::Overloaded { retry_after, .. } => {
+            Error::Overloaded { retry_after, .. }
+            | Error::QuotaExceeded(QuotaExceeded::Rate(retry_after)) => {
                 retry_after.as_millis().div_ceil(1_000).try_into().ok()
             }
             _ => None,
@@ -267,6 +268,9 @@ const fn classify(error: &Error) -> (u16, &'static str) {
         Error::StepFailed(_) => (500, "step-failed"),
         Error::Protocol(_) => (502, "protocol"),
         Error::Overloaded { .. } => (503, "overloaded"),
+        Error::QuotaExceeded(QuotaExceeded::Rate(_)) => (429, "too-many-writes"),
+        Error::QuotaExceeded(QuotaExceeded::DocumentBytes(_)) => (413, "document-too-large"),
+        Error::QuotaExceeded(_) => (403, "quota-exceeded"),
         Error::Unavailable(_) => (503, "unavailable"),
         Error::Networking(_) => (504, "networking"),
         Error::DiskFull(_) => (507, "disk-full"),

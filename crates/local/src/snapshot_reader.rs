@@ -31,6 +31,7 @@ pub struct SnapshotInfo {
     /// The recorded types by encoded collection name, as JSON.
     pub types: String,
     pub steps: StepRecords,
+    pub cascades: Vec<bonsaidb_engine::cascades::Target>,
     /// The epoch, which distinguishes the database from others that had its name.
     pub epoch: u64,
     /// The last included transaction.

@@ -101,7 +101,7 @@ pub mod internal {
     pub use crate::metrics::{Metrics, Outcome, Protocol, SlowRequest};
     pub use crate::quota::{ConnectionPermit, MemoryPermit, Meter, Principal, Quota, Unsent};
     pub use crate::service::{AnyTcpService, BoxedStream};
-    pub use crate::sessions::{BearerSession, LastBearer, WEB_SESSION_LIFETIME, fingerprint};
+    pub use crate::sessions::{BearerSession, LastBearer, fingerprint};
     pub use crate::shutdown::Shutdown;
     #[cfg(all(feature = "cli", feature = "cluster"))]
     pub use crate::startup::StartupEndpoint;

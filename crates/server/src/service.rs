@@ -13,6 +13,12 @@ pub trait TcpService: Clone + Send + Sync + 'static {
     /// The type of its protocols.
     type ApplicationProtocols: ApplicationProtocols;
 
+    /// Whether its first protocol also stands for HTTP/2. [`StandardTcpProtocols`] of 0.5 cannot gain a variant.
+    #[doc(hidden)]
+    fn offers_http2(&self) -> bool {
+        false
+    }
+
     /// Returns the supported protocols. The first is the default when ALPN selects none.
     fn available_protocols(&self) -> &[Self::ApplicationProtocols];
 
@@ -27,6 +33,11 @@ pub trait TcpService: Clone + Send + Sync + 'static {
 /// A service that is offered each HTTP connection before the server.
 #[async_trait]
 pub trait HttpService: Clone + Send + Sync + 'static {
+    #[doc(hidden)]
+    fn speaks_http2(&self) -> bool {
+        false
+    }
+
     /// Serves a connection, or returns it unread for the server to handle as a WebSocket.
     async fn handle_connection<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         &self,
@@ -53,6 +64,10 @@ impl<T: HttpService> TcpService for T {
 
     fn available_protocols(&self) -> &[Self::ApplicationProtocols] {
         &[StandardTcpProtocols::Http1]
+    }
+
+    fn offers_http2(&self) -> bool {
+        self.speaks_http2()
     }
 
     async fn handle_connection<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
@@ -119,6 +134,11 @@ pub trait AnyTcpService: Send + Sync {
     /// Returns the ALPN names of its protocols.
     fn alpn_names(&self) -> Vec<&'static [u8]>;
 
+    /// Whether it declines every connection.
+    fn is_absent(&self) -> bool {
+        false
+    }
+
     /// Offers a connection to the service. `protocol` is an index into [`alpn_names`](Self::alpn_names).
     async fn offer(
         &self,
@@ -131,9 +151,17 @@ pub trait AnyTcpService: Send + Sync {
 
 #[async_trait]
 impl<S: TcpService> AnyTcpService for S {
+    fn is_absent(&self) -> bool {
+        std::any::TypeId::of::<S>() == std::any::TypeId::of::<()>()
+    }
+
     fn alpn_names(&self) -> Vec<&'static [u8]> {
         let protocols = self.available_protocols().iter();
-        protocols.map(ApplicationProtocols::alpn_name).collect()
+        let http2 = self.offers_http2().then_some(&b"h2"[..]);
+        http2
+            .into_iter()
+            .chain(protocols.map(ApplicationProtocols::alpn_name))
+            .collect()
     }
 
     async fn offer(
@@ -143,6 +171,7 @@ impl<S: TcpService> AnyTcpService for S {
         secure: bool,
         protocol: usize,
     ) -> Result<(), BoxedStream> {
+        let protocol = protocol.saturating_sub(self.offers_http2().into());
         let Some(protocol) = self.available_protocols().get(protocol).cloned() else {
             return Err(stream);
         };

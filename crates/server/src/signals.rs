@@ -11,27 +11,23 @@ use crate::shutdown::Shutdown;
 /// The time that clients get to finish after an interrupt.
 const GRACE_PERIOD: Duration = Duration::from_secs(30);
 
-/// Waits for a signal and shuts down, or returns when the server has shut down otherwise.
+/// Waits for a signal and shuts down, or returns when the server has shut down otherwise. With `drains`, SIGTERM is as graceful as SIGINT.
 #[boxed]
-pub(crate) async fn listen(shutdown: &Shutdown) -> io::Result<()> {
+pub(crate) async fn listen(shutdown: &Shutdown, drains: bool) -> io::Result<()> {
     let mut interrupt = platform::interrupts()?;
-    let interrupted = async {
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            () = shutdown.closed() => return,
-        }
+    let is_graceful = tokio::select! {
+        _ = interrupt.recv() => true,
+        may_wait = platform::terminated() => may_wait? && drains,
+        () = shutdown.closed() => return Ok(()),
+    };
+    if is_graceful {
         tracing::info!("clients have 30 seconds to finish; another signal disconnects them");
         tokio::select! {
-            () = shutdown.end(Some(GRACE_PERIOD)) => {}
-            _ = interrupt.recv() => shutdown.end(None).await,
-        }
-    };
-    tokio::select! {
-        () = interrupted => {}
-        terminated = platform::terminated() => {
-            terminated?;
-            shutdown.end(None).await;
+            () = shutdown.end(Some(GRACE_PERIOD)) => return Ok(()),
+            _ = interrupt.recv() => {}
+            _ = platform::terminated() => {}
         }
     }
+    shutdown.end(None).await;
     Ok(())
 }

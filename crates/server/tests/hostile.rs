@@ -58,7 +58,7 @@ impl RawClient {
         let mut raw = Self::connect(server);
         let sizes = [16_u32 << 20, 100, 0].map(u32::to_le_bytes).concat();
         let identity = [LAST.fetch_add(1, Ordering::Relaxed).to_le_bytes(), [7; 8]].concat();
-        let hello = [b"bonsaidb.9", &identity[..], &sizes].concat();
+        let hello = [b"bonsaidb.10", &identity[..], &sizes].concat();
         raw.send(HELLO, 0, &hello).await;
         assert_eq!(raw.receive().await.unwrap().0, HELLO);
         raw

@@ -167,6 +167,7 @@ impl AsyncPages for Including {
                     .collect()
             });
             included.push(Included {
+                looked_up: None,
                 rows: rows.collect(),
                 documents,
             });

@@ -127,5 +127,5 @@ pub use self::rows::{
 pub use self::salvage::{Gap, IsNewer, Mark, Salvaged, TableKey, salvage};
 pub use self::statistics::{DatabaseStatistics, Health, Statistics, Writing};
 pub use self::store::Store;
-pub use self::txn::{Plan, Priority};
+pub use self::txn::{Plan, Priority, counters};
 pub use self::worker::Worker;

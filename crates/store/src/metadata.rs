@@ -8,7 +8,7 @@ use crate::write_set::Writes;
 
 /// The format of a storage's folder, and the only one that is read. Raise it when any crate changes what it stores
 /// there. Database files, WAL segments and the file with the storage's id all record it.
-pub const FORMAT: u32 = 8;
+pub const FORMAT: u32 = 9;
 
 /// Checks the format that a file or folder has recorded.
 ///

@@ -213,6 +213,7 @@ mod tests {
                 cause: text(),
             })),
             Error::collection_renamed(&reference().collection, &reference().target),
+            Error::QuotaExceeded(bonsaidb_core::QuotaExceeded::Documents(7)),
         ]
     }
 

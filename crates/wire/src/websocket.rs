@@ -23,6 +23,7 @@ const READ_BYTES: usize = 8 << 10;
 pub fn configuration() -> WebSocketConfig {
     WebSocketConfig::default()
         .read_buffer_size(READ_BYTES)
+        .max_write_buffer_size(4 * MESSAGE_BYTES) // It also holds the replies to control frames.
         .max_message_size(Some(2 * MESSAGE_BYTES))
         .max_frame_size(Some(2 * MESSAGE_BYTES))
 }

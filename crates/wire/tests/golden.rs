@@ -29,9 +29,9 @@ fn hello_bytes_are_stable() {
         let mut sent = Vec::new();
         connection.transmit(&mut sent);
         let identity = ["07"; 16].join(" ");
-        let version = "62 6f 6e 73 61 69 64 62 2e 39";
+        let version = "62 6f 6e 73 61 69 64 62 2e 31 30";
         let expected =
-            format!("26 00 00 00 00 00 00 00 {version} {identity} {limit} 00 04 00 00 00 00 10 00");
+            format!("27 00 00 00 00 00 00 00 {version} {identity} {limit} 00 04 00 00 00 00 10 00");
         assert_eq!(hex(&sent), expected);
     }
 }

@@ -180,3 +180,56 @@ fn a_static_folder_must_exist_and_lack_the_storage() {
         "{refusal}"
     );
 }
+
+#[test]
+fn a_new_page_of_the_same_length_and_time_is_sent() {
+    let (mut node, mut cached) = (Node::serving(probe()), "If-None-Match: \"\"".to_owned());
+    let path = node.home.path().join("public/page.html");
+    for text in ["old", "new"] {
+        node.kill();
+        fs::write(&path, text).unwrap();
+        let time = std::time::UNIX_EPOCH + std::time::Duration::from_secs(1 << 30);
+        fs::File::options()
+            .write(true)
+            .open(&path)
+            .unwrap()
+            .set_modified(time)
+            .unwrap();
+        node.serve("");
+        let page = node.expect(200, "GET /page.html", &[&cached], "");
+        assert_eq!(page.body, text);
+        cached = format!("If-None-Match: {}", page.header("etag"));
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn sigterm_lets_a_request_finish() {
+    use std::io::Write;
+    use std::net::TcpStream;
+
+    let node = Node::serving(probe());
+    let login = sign_up(&node, "ada", "").bearer();
+    let mut request = TcpStream::connect(node.address).unwrap();
+    let headers = "Host: localhost\r\nContent-Length: 1\r\nExpect: 100-continue";
+    write!(
+        request,
+        "POST /api/call/half HTTP/1.1\r\n{login}\r\n{headers}\r\n\r\n"
+    )
+    .unwrap();
+    request
+        .read_exact(&mut [0; b"HTTP/1.1 100 Continue\r\n\r\n".len()])
+        .unwrap();
+    let kill = format!("kill -TERM {}", node.server.as_ref().unwrap().id());
+    std::process::Command::new("sh")
+        .args(["-c", &kill])
+        .status()
+        .unwrap();
+    super::node::wait(|| TcpStream::connect(node.address).err());
+    request.write_all(b"8").unwrap();
+    assert!(
+        io::read_to_string(request)
+            .unwrap()
+            .starts_with("HTTP/1.1 200")
+    );
+}

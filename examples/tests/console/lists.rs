@@ -118,7 +118,13 @@ async fn an_operator_finds_an_end_user_and_sees_their_view() -> Result<()> {
     page.click(&["Find"]).await?;
     page.expect_texts("tbody th", "eve").await?;
     page.audit().await?;
-    page.click(&["eve", "View as this user"]).await?;
+    page.click(&["eve", "Suspend"]).await?;
+    page.expect_texts("tbody .tag", "suspended").await?;
+    page.see("of 100,000 documents").await?;
+    page.audit().await?;
+    page.click(&["End the suspension"]).await?;
+    page.expect_texts("tbody .tag", "").await?;
+    page.click(&["View as this user"]).await?;
     page.see("Viewing as eve").await?;
     page.see("1 document").await?;
     page.go("#/data/shop/orders/3").await?;

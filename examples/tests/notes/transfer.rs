@@ -125,7 +125,7 @@ fn an_import_does_not_skip_or_replace_its_own_lines() {
         let (_, message) =
             Folder::new().error(&["import", "notes", "--existing", existing], &lines);
         assert!(
-            message.contains("line 1001") && message.contains("ids first"),
+            message.contains("line 1001") && message.contains("nothing is skipped"),
             "{message}"
         );
     }

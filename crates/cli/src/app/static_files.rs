@@ -1,7 +1,7 @@
 //! The static files of an application, from a folder or embedded in its binary.
 
 use std::collections::HashMap;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hasher};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,11 +10,15 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::request::Parts;
-use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
+use futures_util::StreamExt;
 use percent_encoding::percent_decode_str;
 use tower_http::services::ServeDir;
+
+/// A longer file in a folder is not hashed for each request, but known by its length and its time.
+const HASHED_BYTES_MAX: u64 = 16 << 20;
 
 /// Returns [`StaticFiles`](crate::app::StaticFiles) that are compiled into the program:
 /// `embed!("page": "index.html", "css/main.css")`. The folder is relative to the calling source file.
@@ -104,18 +108,15 @@ impl StaticFiles {
         let mut path = percent_decode_str(head.uri.path()).decode_utf8().ok()?;
         match &*self.0 {
             Source::Folder(_) if !is_public(&path) => None,
-            Source::Folder(folder) => {
-                let request = Request::from_parts(head.clone(), Body::empty());
-                match ServeDir::new(folder).try_call(request).await {
-                    Ok(file) if file.status() == StatusCode::NOT_FOUND => None,
-                    Ok(file) => Some(file.into_response()),
-                    Err(error) if is_missing(&error) => None,
-                    Err(error) => {
-                        tracing::error!(%error, ?path, "failed to read a static file");
-                        Some(StatusCode::INTERNAL_SERVER_ERROR.into_response())
-                    }
+            Source::Folder(folder) => match from_folder(folder, head).await {
+                Ok(file) if file.status() == StatusCode::NOT_FOUND => None,
+                Ok(file) => Some(file),
+                Err(error) if is_missing(&error) => None,
+                Err(error) => {
+                    tracing::error!(%error, ?path, "failed to read a static file");
+                    Some(StatusCode::INTERNAL_SERVER_ERROR.into_response())
                 }
-            }
+            },
             Source::Embedded(files) => {
                 if path.ends_with('/') {
                     path += "index.html";
@@ -125,6 +126,57 @@ impl StaticFiles {
             }
         }
     }
+}
+
+/// Responds with a file, whose tag is its hash. In a reproducible image, a new page may have the length and the time of the old one.
+async fn from_folder(folder: &Path, head: &Parts) -> io::Result<Response> {
+    let serve = async |head| {
+        let file = ServeDir::new(folder)
+            .try_call(Request::from_parts(head, Body::empty()))
+            .await;
+        file.map(IntoResponse::into_response)
+    };
+    let (mut plain, mut head) = (head.clone(), head.clone());
+    (plain.method, plain.headers) = (Method::GET, HeaderMap::new());
+    let whole = serve(plain).await?;
+    let length = whole
+        .headers()
+        .get(header::CONTENT_LENGTH)
+        .and_then(|text| text.to_str().ok()?.parse::<u64>().ok());
+    if whole.status() != StatusCode::OK {
+        return Ok(whole);
+    } else if length > Some(HASHED_BYTES_MAX) {
+        return serve(head).await;
+    }
+    let (mut chunks, mut hasher) = (whole.into_body().into_data_stream(), DefaultHasher::new());
+    while let Some(chunk) = chunks.next().await {
+        hasher.write(&chunk.map_err(io::Error::other)?);
+    }
+    let etag = format!("\"{:x}\"", hasher.finish());
+    let mut matches = |name| {
+        Some(
+            head.headers
+                .remove(name)?
+                .to_str()
+                .is_ok_and(|tags| tags.contains(&etag)),
+        )
+    };
+    let [is_cached, is_unchanged, _] = [
+        header::IF_NONE_MATCH,
+        header::IF_RANGE,
+        header::IF_MODIFIED_SINCE,
+    ]
+    .map(&mut matches);
+    if is_unchanged == Some(false) {
+        head.headers.remove(header::RANGE);
+    }
+    let mut file = if is_cached == Some(true) {
+        StatusCode::NOT_MODIFIED.into_response()
+    } else {
+        serve(head).await?
+    };
+    file.headers_mut().remove(header::LAST_MODIFIED);
+    Ok(([(header::ETAG, etag)], file).into_response())
 }
 
 fn is_public(path: &str) -> bool {

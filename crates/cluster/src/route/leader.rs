@@ -271,6 +271,7 @@ impl RoutedWrite {
         caller: Option<&'a CallerTypes>,
     ) -> Submission<'a> {
         Submission {
+            quota: None,
             write: &self.write,
             token: Some(&self.token),
             caller,

@@ -4,7 +4,7 @@ use std::any::Any;
 use std::sync::Arc;
 
 use crate::catalog::Schematic;
-use crate::catalog::foreign_key::OnDelete;
+use crate::catalog::foreign_key::{ForeignKey, OnDelete};
 use crate::expr::evaluate::Column;
 use crate::value::key::KeyEncoding;
 use crate::value::names::{CollectionName, ViewName};
@@ -138,26 +138,59 @@ fn scope_problem(schematic: &Schematic, rules: &Rules) -> Option<String> {
     ))
 }
 
-/// Describes a foreign key by which a user could forbid a team's deletions, from a document outside of that team.
+/// Describes a foreign key of `collection` by which one user could forbid a deletion of another, directly or below a cascade.
 fn blocking_reference(
     schematic: &Schematic,
     collection: &CollectionName,
     rules: &Rules,
 ) -> Option<String> {
     let is_writable = !rules.create.is_empty() || !rules.update.is_empty();
-    let key = schematic.foreign_keys().iter().find(|key| {
-        is_writable
-            && key.index.collection == *collection
-            && matches!(key.on_delete, OnDelete::Restrict)
-            && schematic
-                .rules(&key.target)
-                .is_some_and(|target| target.members.is_some() && target.members != rules.members)
-    })?;
-    Some(format!(
-        "lets users block deletions from `{}` by the field `{}`: choose `on_delete = cascade` \
-         or `clear`",
-        key.target, key.field
-    ))
+    let mut crossing = schematic
+        .foreign_keys()
+        .iter()
+        .filter(|key| is_writable && crosses_scopes(schematic, key));
+    crossing.find_map(|first| {
+        let reached = match first.on_delete {
+            OnDelete::Cascade => schematic.foreign_keys_reached_from(&first.index.collection),
+            _ => vec![first],
+        };
+        let key = reached.into_iter().find(|key| {
+            key.index.collection == *collection && matches!(key.on_delete, OnDelete::Restrict)
+        })?;
+        Some(format!(
+            "lets users block deletions from `{}` by the field `{}`: choose \
+             `on_delete = cascade` or `clear`",
+            first.target, key.field
+        ))
+    })
+}
+
+/// Whether the target of a foreign key belongs to a user or a team, and others can refer to it.
+fn crosses_scopes(schematic: &Schematic, key: &ForeignKey) -> bool {
+    let is_owned = |rules: &&Rules| {
+        rules.scope.is_some()
+            || rules
+                .delete
+                .iter()
+                .any(|grant| matches!(grant, Grant::User(_)))
+    };
+    let Some(target) = schematic.rules(&key.target).filter(is_owned) else {
+        return false;
+    };
+    let Some(source) = schematic.rules(&key.index.collection) else {
+        return true;
+    };
+    if source.members.is_some() || target.members.is_some() {
+        return source.members != target.members;
+    }
+    let is_private = |grants: &[Grant]| grants.iter().all(|grant| matches!(grant, Grant::Member));
+    let scopes = source.scope.as_ref().zip(target.scope.as_ref());
+    let is_scope = scopes.is_some_and(|(own, theirs)| {
+        own.index.as_ref() == Some(&key.index) && theirs.index.is_none()
+    });
+    !(is_private(&source.create)
+        && is_private(&source.update)
+        && (is_scope || is_private(&target.read)))
 }
 
 /// Whether an index is that of the scope of its collection's rules or memberships.

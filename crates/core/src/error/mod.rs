@@ -7,6 +7,7 @@ mod insert;
 pub mod networking;
 mod newer_document;
 mod origin;
+mod quota;
 mod refusal;
 mod step_failure;
 mod unique_violation;
@@ -20,6 +21,7 @@ pub use self::broken_reference::BrokenReference;
 pub use self::incomplete_view::IncompleteView;
 pub use self::insert::InsertError;
 pub use self::newer_document::NewerDocument;
+pub use self::quota::QuotaExceeded;
 pub use self::refusal::Refusal;
 pub use self::step_failure::StepFailure;
 use crate::auth::statements::PermissionDenied;
@@ -295,6 +297,9 @@ pub enum Error {
     /// The program names a collection that a step has renamed. Holds the former name, and the new one.
     #[error("collection `{0}` was renamed to `{1}`: update the program")]
     CollectionRenamed(CollectionName, Box<CollectionName>),
+    /// The write is beyond a limit of its end user. Nothing was written.
+    #[error("{0}")]
+    QuotaExceeded(QuotaExceeded),
 }
 
 /// The class of an [`Error::Storage`].
@@ -438,6 +443,7 @@ impl Error {
             Self::Panicked { .. } => 50,
             Self::StepFailed(..) => 51,
             Self::CollectionRenamed(..) => 52,
+            Self::QuotaExceeded(_) => 53,
         }
     }
 

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 /// The version of the client-server protocol. The handshake rejects other versions.
-pub const CURRENT_PROTOCOL_VERSION: &str = "bonsaidb.9";
+pub const CURRENT_PROTOCOL_VERSION: &str = "bonsaidb.10";
 
 /// A transport-level failure.
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]

@@ -1,4 +1,4 @@
-//! The background deletion of expired documents, on the node that takes writes.
+//! The background deletion of expired documents and the rest of [deferred cascades](crate::cascades), on the node that takes writes.
 //!
 //! A run deletes one batch from each collection, and returns the next expiry time to its [alarm](crate::alarm). Transactions
 //! report earlier times. An idle database is therefore never polled.
@@ -15,14 +15,17 @@ use crate::alarm::now;
 use crate::catalog::step_records::StepRecords;
 use crate::views::Expired;
 use crate::write::EVICTION_BATCH;
-use crate::{Error, Result};
+use crate::{Error, Result, cascades};
+
+/// The number of queued targets in one transaction.
+const TARGETS_MAX: usize = 100;
 
 /// The interval at which a follower tests whether it leads.
 const LEADERSHIP_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after a failure.
 const BACKOFF: Duration = Duration::from_secs(60);
 
-/// Starts the deletions, unless the database is read-only or nothing in it expires.
+/// Starts the deletions, unless the database is read-only or cannot have any.
 pub(super) fn start(engine: &Arc<Engine>) {
     let indexes = engine
         .collections
@@ -34,7 +37,9 @@ pub(super) fn start(engine: &Arc<Engine>) {
             skipped: None,
         })
         .collect::<Vec<_>>();
-    if !sweepers.is_empty() && !engine.options.read_only {
+    let has_cascades =
+        engine.schematic.is_governed() && !engine.schematic.foreign_keys().is_empty();
+    if (has_cascades || !sweepers.is_empty()) && !engine.options.read_only {
         let (weak, sweepers) = (Arc::downgrade(engine), Mutex::new(sweepers));
         // Runs never overlap, so the lock is always free.
         let task = move || run(&*weak.upgrade()?, &mut sweepers.lock().ok()?);
@@ -52,7 +57,14 @@ fn run(engine: &Engine, sweepers: &mut [Sweeper]) -> Option<Duration> {
     }
     let next = sweepers
         .iter_mut()
-        .filter_map(|sweeper| match sweeper.sweep(engine) {
+        .map(|sweeper| sweeper.sweep(engine))
+        .chain(
+            engine
+                .schematic
+                .is_governed()
+                .then(|| finish_cascades(engine)),
+        )
+        .filter_map(|swept| match swept {
             Ok(next) => next,
             Err(error) if error.is_closed() => None,
             Err(error) if error.is_not_leader() || engine.is_follower() => {
@@ -64,6 +76,29 @@ fn run(engine: &Engine, sweepers: &mut [Sweeper]) -> Option<Duration> {
             }
         });
     next.min()
+}
+
+/// Continues each queued cascade. A batch that leaves some requests the next run itself.
+fn finish_cascades(engine: &Engine) -> Result<Option<Duration>> {
+    engine.store.transact(|_| Ok::<_, Error>(()))?; // As in `sweep`.
+    let (mut after, mut outcome) = (None, Ok(None));
+    loop {
+        let mut targets = cascades::read(&engine.store.snapshot()?, after.as_ref(), TARGETS_MAX)?;
+        if targets.is_empty() {
+            return outcome;
+        }
+        engine.check_open()?;
+        match engine.writer.continue_cascades(&targets) {
+            // One that fails must not hold up the others.
+            Err(error) if is_of_document(&error) => {
+                for one in targets.chunks(1) {
+                    outcome = engine.writer.continue_cascades(one).and(outcome);
+                }
+            }
+            continued => continued?,
+        }
+        after = targets.pop();
+    }
 }
 
 /// The deletions of one collection.

@@ -9,6 +9,8 @@
 //! - `09`, with or without such bits: their length, varint ‖ if encoded, their length without [field
 //!   names](super::field_names), varint ‖ the contents without field names. In this form, the counter is a varint.
 //! - `19`: the same without the SHA-256, which is computed when a small document is read.
+//!
+//! With the bit `80`, the [payer](crate::usage) follows the form, in 8 bytes little-endian.
 
 use std::borrow::Cow;
 
@@ -33,6 +35,9 @@ const STRIPPED: u8 = 8;
 
 /// The hash is not stored.
 const UNHASHED: u8 = 16;
+
+/// The bit of a row with a payer.
+const CHARGED: u8 = 128;
 
 /// The longest contents without a stored hash. They take three blocks of SHA-256, and it would be a fifth of their row or more.
 const UNHASHED_BYTES_MAX: usize = 183;
@@ -165,7 +170,10 @@ fn split<'b>(bytes: &'b [u8], id: &[u8]) -> Result<Parts<'b>> {
 
 #[inline]
 fn try_split(bytes: &[u8]) -> Option<Parts<'_>> {
-    let (form, mut rest) = bytes.split_first()?;
+    let (form, mut rest) = match bytes.split_first()? {
+        (form @ CHARGED.., rest) => (form & !CHARGED, rest.get(8..)?),
+        (form, rest) => (*form, rest),
+    };
     if form & (INLINE | OVERFLOW | STRIPPED) == INLINE | STRIPPED {
         let id = varint::split(&mut rest)?.try_into().ok()?;
         let (sha256, mut rest) = match form & UNHASHED {
@@ -229,6 +237,24 @@ pub(crate) fn contents_length(bytes: &[u8], id: &[u8]) -> Result<usize> {
 /// Returns the counter of a row's revision.
 pub(crate) fn counter(bytes: &[u8]) -> Option<u32> {
     Some(try_split(bytes)?.revision.id)
+}
+
+/// Returns the end user who pays for a row.
+#[inline]
+pub fn payer(bytes: &[u8]) -> Option<u64> {
+    let [CHARGED..=u8::MAX, rest @ ..] = bytes else {
+        return None;
+    };
+    rest.first_chunk().copied().map(u64::from_le_bytes)
+}
+
+/// Adds the payer to a new row.
+pub(crate) fn set_payer(row: &mut Vec<u8>, payer: u64) {
+    let end = row.len();
+    row.extend_from_slice(&[0; 8]);
+    row.copy_within(1..end, 9);
+    row[0] |= CHARGED;
+    row[1..9].copy_from_slice(&payer.to_le_bytes());
 }
 
 /// Whether the second of two stored values is a later revision of a document, or a later state of a dictionary.

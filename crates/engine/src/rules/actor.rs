@@ -21,6 +21,8 @@ pub struct Actor {
     pub is_operator: bool,
     /// Whether it is a sign-up, which inserts its profile without a `create` grant.
     pub creates_profile: bool,
+    /// Set if it has limits.
+    pub quota: Option<crate::usage::Quota>,
     /// In a sharded database, the memberships of the user in each membership collection.
     pub memberships: Option<Arc<BTreeMap<CollectionName, Vec<Membership>>>>,
     /// In a forwarded request, the collections that have rules on the node that authorized it.
@@ -54,6 +56,7 @@ impl Actor {
                     &access::AccessAction::CreateProfile,
                 ),
             memberships: None,
+            quota: None,
             ruled: Vec::new(),
             validated: Vec::new(),
         }

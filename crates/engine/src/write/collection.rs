@@ -21,6 +21,7 @@ use bonsaidb_pot::Dictionary;
 use bonsaidb_store::{Plan, Read, Snapshot};
 
 use super::Writer;
+use super::charges::{Charges, Payer};
 use super::constraints::{Constraints, Deferred};
 use crate::changes::history;
 use crate::changeset::{Changeset, key_of};
@@ -29,7 +30,7 @@ use crate::documents::IdAssigner;
 use crate::documents::change_log::{ChangeList, LoggedChange};
 use crate::documents::{Collection, expiry_default, overflow, packed};
 use crate::views::{DocumentWrite, EagerUpdates, ViewIndex};
-use crate::{Error, Result};
+use crate::{Error, Result, usage};
 
 /// The part of a transaction that is on one collection.
 pub(super) struct CollectionPlanner<'a> {
@@ -53,6 +54,8 @@ pub(super) struct CollectionPlanner<'a> {
     pub checker: Option<&'a Writer>,
     pub eager: EagerUpdates<'a>,
     pub ids: IdAssigner,
+    pub payer: Option<Payer<'a>>,
+    pub charges: Option<Box<Charges>>,
     /// Set if the collection has expiry or foreign keys.
     pub deferred: Option<Box<Deferred<'a>>>,
     changes: ChangeList,
@@ -85,6 +88,8 @@ impl<'a> CollectionPlanner<'a> {
             checker: None,
             eager: EagerUpdates::new(eager),
             ids: IdAssigner::default(),
+            payer: None,
+            charges: None,
             deferred: constraints.map(|constraints| Box::new(Deferred::new(constraints))),
             changes: ChangeList::default(),
             logged: 0,
@@ -101,6 +106,7 @@ impl<'a> CollectionPlanner<'a> {
         self.ids.rewind();
         self.changes.clear();
         self.logged = 0;
+        self.charges = None;
         self.names = None;
         self.has_held = [false; 2];
         self.eager.clear();
@@ -271,6 +277,7 @@ impl<'a> CollectionPlanner<'a> {
     pub fn delete(&mut self, plan: &mut Plan<'_>, id: &DocumentId, stored: &[u8]) -> Result<()> {
         self.record_before_image(plan, id, Some(stored))?;
         plan.delete(self.collection.documents, id.to_vec());
+        self.refund(id, stored)?;
         let before = packed::overflow_length(stored, id)?;
         overflow::replace(
             plan,
@@ -473,7 +480,7 @@ impl<'a> CollectionPlanner<'a> {
         let before = stored.map_or(Ok(0), |stored| packed::overflow_length(stored, &id))?;
         let packing = &self.collection.packing;
         let is_short = contents.len() <= overflow::INLINE_BYTES_MAX;
-        let (inline, pieces) = match is_short.then(|| {
+        let (mut inline, pieces) = match is_short.then(|| {
             packing
                 .names
                 .strip(&self.context.store, plan, &mut self.names, contents)
@@ -490,6 +497,9 @@ impl<'a> CollectionPlanner<'a> {
             .map_or(ChangedFields::ALL, |stored| {
                 self.collection.changed_fields(stored, &inline)
             });
+        if self.payer.is_some() || stored.and_then(packed::payer).is_some() {
+            self.charge(&id, contents.len(), &mut inline, stored)?;
+        }
         plan.put_value(self.collection.documents, &id, inline);
         overflow::replace(plan, packing.overflow, &id, before, pieces);
         self.record_change(&id, stored, fields);
@@ -535,10 +545,21 @@ impl<'a> CollectionPlanner<'a> {
         let packing = &self.collection.packing;
         let document = stored.map(|stored| packed::document(plan, packing, stored, id.clone()));
         let contents = document
-            .map(|found| Ok(found?.contents.into_vec()))
+            .map(|found| {
+                let mut contents = found?.contents.into_vec();
+                usage::prepend_payer(stored.and_then(packed::payer), &mut contents);
+                Ok(contents)
+            })
             .transpose();
         let key = key_of(&self.collection.name.encoded(), id);
         history::record(before_images, &key, contents)
+    }
+
+    /// Records that a key of another container was there, if history is enabled.
+    pub fn record_in_history(&mut self, key: &[u8]) {
+        if let Some(before_images) = &mut self.before_images {
+            before_images.push(key, Some(&[]));
+        }
     }
 
     /// Adds the document to the change log.

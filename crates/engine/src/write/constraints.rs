@@ -22,6 +22,8 @@ use crate::views::{DocumentWrite, EagerUpdates, EntryRange, Expired, ViewIndex};
 pub(super) struct Link {
     pub key: ForeignKey,
     pub index: Arc<ViewIndex>,
+    /// Whether its action may be [deferred](crate::cascades).
+    pub is_deferrable: bool,
 }
 
 impl Link {
@@ -42,7 +44,7 @@ impl Link {
         target: &[u8],
         limit: usize,
     ) -> Result<Vec<DocumentId>> {
-        let Self { key, index } = self;
+        let Self { key, index, .. } = self;
         match key.shared_range(target) {
             Some(keys) => {
                 index.documents_in(plan, &EntryRange::of_range(&keys.map(Into::into)), limit)
@@ -96,6 +98,7 @@ impl Constraints {
         let link = |key: &ForeignKey| {
             Some(Link {
                 key: key.clone(),
+                is_deferrable: schematic.is_governed() && !may_restrict(schematic, key),
                 index: Arc::clone(views.get(&key.index)?),
             })
         };
@@ -108,7 +111,8 @@ impl Constraints {
                 }
             }
         }
-        let this = Self {
+        #[cfg_attr(not(feature = "access"), allow(unused_mut))]
+        let mut this = Self {
             outgoing: keys()
                 .filter(|key| key.index.collection == *name)
                 .filter_map(link)
@@ -123,9 +127,49 @@ impl Constraints {
                 .cloned()
                 .collect(),
         };
+        // A deleted team loses its members in the first batch of its cascade.
+        #[cfg(feature = "access")]
+        if let Some(members) = schematic
+            .rules(name)
+            .and_then(|rules| rules.members.as_ref())
+        {
+            this.incoming.sort_by_key(|link| link.source() != members);
+        }
         let has_links = !this.outgoing.is_empty() || !this.incoming.is_empty();
         (has_links || schematic.expiry_index(name).is_some()).then_some(this)
     }
+}
+
+/// Whether a restriction depends on the action of a foreign key: it deletes the target of one, or its source.
+fn may_restrict(schematic: &Schematic, key: &ForeignKey) -> bool {
+    let cascades = |key: &&ForeignKey| matches!(key.on_delete, OnDelete::Cascade);
+    let deleted_by = |name| {
+        let reached = schematic
+            .foreign_keys_reached_from(name)
+            .into_iter()
+            .filter(cascades);
+        reached
+            .map(|key| &key.index.collection)
+            .chain([name])
+            .collect::<Vec<_>>()
+    };
+    let below = deleted_by(&key.index.collection);
+    // The source matters only if one deletion can reach both this key and the restricted target.
+    let is_deleted_along = |target| {
+        schematic
+            .collections()
+            .map(deleted_by)
+            .any(|all| all.contains(&target) && all.contains(&&key.target))
+    };
+    let mut restrictions = schematic
+        .foreign_keys()
+        .iter()
+        .filter(|key| matches!(key.on_delete, OnDelete::Restrict));
+    cascades(&key)
+        && restrictions.any(|one| {
+            below.contains(&&one.target)
+                || (below.contains(&&one.index.collection) && is_deleted_along(&one.target))
+        })
 }
 
 /// A reference that a document did not have before the transaction.

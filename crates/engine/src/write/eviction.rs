@@ -76,6 +76,9 @@ impl TransactionPlanner<'_> {
             };
             if let Some(id) = id {
                 let position = self.position(&operation.collection)?;
+                if self.writer.context.schematic.is_governed() {
+                    self.check_not_queued(plan, &operation.collection, id)?;
+                }
                 let is_evicted = match self.evict(plan, position, id) {
                     // An overwrite repairs a damaged document.
                     Err(error) if error.is_damaged_value() => false,

@@ -24,7 +24,7 @@ use crate::views::Expired;
 use crate::{Result, user_code};
 
 /// The approximate memory that the write of a small document takes in a plan, with its index entries.
-const WRITE_BYTES: usize = 2 << 10;
+pub(super) const WRITE_BYTES: usize = 2 << 10;
 /// Up to this many new references, a repeated lookup is cheaper than a set of the targets.
 const FEW_REFERENCES: usize = 4;
 
@@ -64,6 +64,8 @@ impl<'a> TransactionPlanner<'a> {
         let stale = self.cascade_stale(plan)?;
         // Taken before the other actions: a new reference to a deleted document is refused, not cascaded.
         let new_references = self.take_new_references(plan)?;
+        // From here on, no deleted id is used again.
+        self.may_defer = self.restored.is_none();
         self.apply_referential_actions(plan)?;
         self.clear_stale(plan, stale)?;
         while self.free_unique_keys(plan)? {
@@ -147,9 +149,9 @@ impl<'a> TransactionPlanner<'a> {
                 for target in &targets {
                     match link.key.on_delete {
                         OnDelete::Clear(clear) => {
-                            for id in link.referrers(plan, target, self.lookahead())? {
-                                self.clear(plan, link, clear, &id, &targets)?;
-                            }
+                            self.each_referrer(plan, link, target, &|this, plan, id| {
+                                this.clear(plan, link, clear, id, &targets)
+                            })?;
                         }
                         _ => self.restrict(plan, link, target)?,
                     }
@@ -184,9 +186,9 @@ impl<'a> TransactionPlanner<'a> {
                 }
                 for link in links {
                     if matches!(link.key.on_delete, OnDelete::Cascade) {
-                        for id in link.referrers(plan, &target, self.lookahead())? {
-                            self.delete_referrer(plan, link, &id)?;
-                        }
+                        self.each_referrer(plan, link, &target, &|this, plan, id| {
+                            this.delete_referrer(plan, link, id)
+                        })?;
                     } else if let Some((_, targets)) = others
                         .iter_mut()
                         .find(|(other, _)| std::ptr::eq(*other, link))
@@ -257,7 +259,11 @@ impl<'a> TransactionPlanner<'a> {
             .natural_id(Some(id), &contents)
             .is_none_or(|natural| *natural == *id);
         if let Some(row) = plan.get_guarded(collection.documents, id)? {
-            writes.replace(plan, id.clone(), &row, Revision::new(&contents), &contents)?;
+            let payer = writes.payer.take(); // No limit may refuse a deletion.
+            let replaced =
+                writes.replace(plan, id.clone(), &row, Revision::new(&contents), &contents);
+            writes.payer = payer;
+            replaced?;
         }
         // A serde default can bring the reference back.
         if !keeps_id || link.keys_of(plan, id)?.iter().any(|key| is_selected(key)) {

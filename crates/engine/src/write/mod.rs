@@ -5,10 +5,12 @@
 //! rules enter it through a [`Hook`].
 
 mod blind;
+mod charges;
 mod closures;
 mod collection;
 mod constraints;
 mod contents;
+mod deferred_cascade;
 mod eviction;
 mod expiry_fence;
 mod generated_id;
@@ -91,6 +93,7 @@ pub struct Writer {
     constraints: BTreeMap<CollectionName, Constraints>,
     /// The indexes of the membership collections.
     memberships: MembershipViews,
+    rates: charges::Rates,
     /// The timer that deletes expired documents.
     pub(crate) expiry_alarm: Arc<Alarm>,
 }
@@ -119,6 +122,7 @@ impl Writer {
             context,
             key_value,
             views: views.clone(),
+            rates: charges::Rates::default(),
             first_incarnation: environment::random(),
             eager,
             constraints,

@@ -10,18 +10,22 @@ use bonsaidb_core::transaction::{Command, Operation};
 use bonsaidb_store::{Plan, Snapshot};
 use serde::{Deserialize, Serialize};
 
-use crate::Result;
 use crate::catalog::description::raise_version;
 use crate::catalog::step_records::StepRecords;
 use crate::context::Context;
 use crate::documents::RecordedTypes;
 use crate::tables::{META_TABLE, id_keys, read_row};
+use crate::{Result, cascades};
 
 /// The extra state in a restore's transaction.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Restored {
     /// The revision number of each operation's document.
     pub revisions: Vec<u32>,
+    /// The [payers](crate::usage), by the index of their operation.
+    pub payers: BTreeMap<usize, u64>,
+    /// The deferred cascades. They come after all documents.
+    pub cascades: Vec<cascades::Target>,
     /// The id counters to merge.
     pub counters: Vec<IdCounters>,
     /// The types of the documents. A collection that is missing here holds an opaque one.
@@ -57,6 +61,9 @@ impl Restored {
     pub(super) fn plan(&self, plan: &mut Plan<'_>, context: &Context) -> Result<()> {
         for counters in &self.counters {
             counters.plan(plan, context)?;
+        }
+        for (collection, id) in &self.cascades {
+            plan.put_slices(context.meta, &cascades::key(collection, id), &[]);
         }
         let Some(restored) = &self.steps else {
             return Ok(());

@@ -67,6 +67,10 @@ impl Writer {
             let mut planner = TransactionPlanner::new(self, submission.restored);
             planner.caller = submission.caller;
             planner.step = submission.step;
+            if submission.quota.is_some() {
+                planner.quota = submission.quota;
+                planner.only_deletes = write.operations.iter().all(super::charges::is_deletion);
+            }
             planner.hook = hook.as_mut().map(|hook| &mut **hook as &mut dyn Hook);
             let mut prepared = PreparedWrite {
                 submission,

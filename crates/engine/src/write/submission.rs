@@ -22,6 +22,8 @@ pub struct Submission<'a> {
     pub restored: Option<&'a Restored>,
     /// The record of a step, if the write is part of one.
     pub step: Option<&'a StepCommit>,
+    /// Set if an end user writes.
+    pub quota: Option<&'a crate::usage::Quota>,
     /// Set if a background task writes.
     #[cfg(feature = "replication")]
     pub fencing_token: Option<&'a super::FencingToken>,
@@ -39,6 +41,7 @@ impl<'a> Submission<'a> {
             caller: None,
             restored: None,
             step: None,
+            quota: None,
             #[cfg(feature = "replication")]
             fencing_token: None,
             wait: WaitPolicy::Block,

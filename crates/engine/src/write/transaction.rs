@@ -11,6 +11,7 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::{Pending, Plan, Snapshot};
 
+use super::charges::Payer;
 use super::closures::Validator;
 use super::collection::CollectionPlanner;
 use super::expiry_fence::fence_reads;
@@ -24,10 +25,12 @@ use crate::changes::{COLLECTIONS_MAX, Record, history};
 use crate::documents::natural_ids;
 use crate::idempotency::IdempotentWrite;
 use crate::sync::WaitPolicy;
+use crate::usage::Quota;
 use crate::views::build_eager_views;
 use crate::{Error, Result};
 
 /// The state of one transaction across its attempts.
+#[allow(clippy::struct_excessive_bools)] // independent properties
 pub(super) struct TransactionPlanner<'a> {
     pub writer: &'a Writer,
     pub collections: Vec<CollectionPlanner<'a>>,
@@ -52,6 +55,15 @@ pub(super) struct TransactionPlanner<'a> {
     pub has_keys: bool,
     /// See [`Write::defers_indexes`].
     defers_indexes: bool,
+    /// Whether cascades may be [deferred](crate::cascades) by now, and whether one is.
+    pub may_defer: bool,
+    pub has_deferred: bool,
+    /// Set if an end user writes.
+    pub quota: Option<&'a Quota>,
+    /// Whether an attempt has counted for that user's rate of writes.
+    pub has_paid_rate: bool,
+    /// Whether all operations of that user are deletions.
+    pub only_deletes: bool,
     /// Set if the transaction is part of a restore.
     pub restored: Option<&'a Restored>,
     /// Set if the transaction is part of a step.
@@ -87,6 +99,11 @@ impl<'a> TransactionPlanner<'a> {
             found: Vec::new(),
             has_keys: false,
             defers_indexes: false,
+            may_defer: false,
+            has_deferred: false,
+            quota: None,
+            has_paid_rate: false,
+            only_deletes: false,
             implied_bytes: 0,
             modified_bytes: 0,
             work: Work::default(),
@@ -215,6 +232,7 @@ impl<'a> TransactionPlanner<'a> {
                 self.writer.constraints.get(name),
             );
             planner.is_restore = self.restored.is_some();
+            planner.payer = self.quota.map(Payer::Writer);
             // A node that forwards a write may have left the check to its leader.
             let is_foreign = self.caller.is_some_and(|caller| !caller.is_this_program)
                 || self.writer.context.store.is_replicated();
@@ -270,6 +288,10 @@ impl<'a> TransactionPlanner<'a> {
         }
         let mut results = Vec::with_capacity(steps.len());
         for (step, operation) in steps.iter_mut().zip(operations) {
+            if let Some(restored) = self.restored {
+                let payer = restored.payers.get(&results.len()).copied();
+                self.collections[step.collection as usize].payer = payer.map(Payer::Restored);
+            }
             let result = if let Some(modifier) = &mut step.modifier {
                 modifier.plan(self, plan, step.collection)
             } else if let Command::Upsert(upsert) = &operation.command {
@@ -401,6 +423,7 @@ impl<'a> TransactionPlanner<'a> {
             self.begin();
             if let Some(restored) = self.restored {
                 restored.plan(plan, &self.writer.context)?;
+                self.has_deferred = !restored.cascades.is_empty();
             }
             if let Some(hook) = &mut self.hook {
                 hook.begin(plan)?;
@@ -428,6 +451,9 @@ impl<'a> TransactionPlanner<'a> {
                             self.writer.expiry_alarm.request(time);
                         }
                     }
+                }
+                if self.has_deferred {
+                    self.writer.expiry_alarm.request(std::time::Duration::ZERO);
                 }
                 self.writer.context.count_writes(self.changed);
                 for one in self.collections.iter().filter(|_| !self.defers_indexes) {
@@ -457,6 +483,7 @@ impl<'a> TransactionPlanner<'a> {
         self.changed = 0;
         self.deleted = 0;
         self.found.clear();
+        (self.may_defer, self.has_deferred) = (false, false);
         self.implied_bytes = 0;
         self.modified_bytes = 0;
         self.work = Work::default();
@@ -470,8 +497,13 @@ impl<'a> TransactionPlanner<'a> {
         if !self.writer.constraints.is_empty() {
             self.keeping_found(plan, Self::enforce_constraints)?;
         }
+        let mut has_charges = false;
         for one in &mut self.collections {
             one.finish(plan)?;
+            has_charges |= one.charges.is_some();
+        }
+        if has_charges {
+            self.plan_charges(plan)?;
         }
         let record = std::mem::take(&mut self.record);
         let context = &self.writer.context;

@@ -10,6 +10,7 @@ use bonsaidb_local::AsyncDatabase;
 use bonsaidb_server::internal::fingerprint;
 
 use super::record::{EndUser, Record, State};
+use crate::problem::Problem;
 
 /// An existing end user. Its writes conflict if either document has changed since it was read.
 pub struct Account {
@@ -37,7 +38,31 @@ impl Account {
     /// Whether links may change the account. A direct write to `_admin` could have made it a staff account.
     pub const fn accepts_links(&self) -> bool {
         let User { groups, roles, .. } = &self.user.contents;
-        self.record.contents.is_signed_up() && groups.is_empty() && roles.is_empty()
+        self.record.contents.is_signed_up()
+            && !self.is_suspended()
+            && groups.is_empty()
+            && roles.is_empty()
+    }
+
+    /// A password that staff set afterwards ends a suspension.
+    pub const fn is_suspended(&self) -> bool {
+        self.record.contents.is_suspended && self.user.contents.argon_hash.is_none()
+    }
+
+    /// Withholds the password, which stops logins and sessions on every transport, or gives it back.
+    pub fn set_suspended(&mut self, is_suspended: bool) {
+        if self.record.contents.state == State::Unverified
+            && self.user.contents.argon_hash.is_some()
+        {
+            self.activate(); // Staff have admitted the user by setting a password.
+        }
+        self.record.contents.is_suspended = is_suspended;
+        if is_suspended {
+            self.record.contents.withheld_hash = self.password_hash().cloned();
+            self.user.contents.argon_hash = None;
+        } else if self.record.contents.state == State::Active {
+            self.activate();
+        }
     }
 
     /// Allows logins.
@@ -70,4 +95,8 @@ impl Account {
         self.user.delete_in_transaction(&mut transaction)?;
         transaction.apply_async(admin).await.map(drop)
     }
+}
+
+pub fn suspended() -> Problem {
+    Problem::new(403, "suspended", "this account is suspended")
 }

@@ -2,7 +2,7 @@
 //!
 //! 1. A link's secret is `ID.RANDOM`. The record has only its fingerprint, and the transaction that uses a link removes it.
 //! 2. A verification needs the link and the password, so nobody verifies an attacker's account by a click.
-//! 3. Only a verified address gets a reset link, and only such an address is unique.
+//! 3. Only a verified address is unique. A reset link goes to it, or else to the claimed one, which that link then verifies.
 //! 4. No response depends on whether another account has an address, unless the caller has read mail to it.
 
 use std::net::IpAddr;
@@ -11,16 +11,16 @@ use std::sync::Arc;
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::{ReadLevel, SensitiveString};
-use bonsaidb_core::schema::{NamedCollection, SerializedCollection, SerializedView};
+use bonsaidb_core::schema::{NamedCollection, SerializedCollection};
 use bonsaidb_local::internal::{Clients, END_USER_IDS, Hashers};
 use bonsaidb_server::internal::fingerprint;
 
-use super::account::Account;
+use super::account::{Account, suspended};
 use super::mail::Outbox;
 use super::policy::{check_email, mailbox};
 use super::rate_limits::Counter;
-use super::record::{ByVerifiedEmail, EndUser, Link, Record, from_now, now};
-use super::{EndUsers, Mail, MailPurpose, enqueue};
+use super::record::{EndUser, Link, Record, from_now, now};
+use super::{EndUsers, Mail, MailPurpose, enqueue, lookup};
 use crate::problem::{Problem, Result};
 use crate::tickets::random_secret;
 
@@ -32,6 +32,8 @@ const VERIFICATIONS_HOURLY: u32 = 2;
 const REQUESTS_HOURLY: u32 = 5;
 /// The most passwords that are hashed for one account in an hour, with a link and separately without one.
 const ATTEMPTS_HOURLY: u32 = 10;
+
+const RESET_ACCOUNTS_MAX: usize = 3;
 
 impl EndUsers {
     /// Reads a record from this node's replica.
@@ -56,12 +58,15 @@ impl EndUsers {
         };
         let Some(account) = Account::get(id, &replica)
             .await?
-            .filter(Account::accepts_links)
+            .filter(|account| account.accepts_links() || account.is_suspended())
         else {
             return Ok(None);
         };
         self.admit(Counter::UnverifiedLogins, id, ATTEMPTS_HOURLY)?;
-        Ok(self.has_password(&account, password).await?.then_some(id))
+        match self.has_password(&account, password).await? {
+            true if account.is_suspended() => Err(suspended()),
+            is_right => Ok(is_right.then_some(id)),
+        }
     }
 
     /// Checks a request for mail to `email`, and counts it for the client.
@@ -86,6 +91,8 @@ impl EndUsers {
         let record = &mut account.record.contents;
         if record.claimed_email.as_ref() != Some(&email) {
             (record.claimed_email, record.verification) = (Some(email), None);
+            // It would verify the new address.
+            record.reset.take_if(|_| record.verified_email.is_none());
         }
         Ok(self.save_and_verify(account).await?)
     }
@@ -105,21 +112,22 @@ impl EndUsers {
         Ok(())
     }
 
-    /// Sends a reset link, if `email` is verified. Even the lookup is in the background, so the response time reveals nothing.
+    /// Sends a reset link to the first accounts of an address. Even the lookup is in the background, so the response time reveals nothing.
     pub(crate) fn request_reset(self: &Arc<Self>, email: &str) -> Result<()> {
         let (this, email) = (Arc::clone(self), email.to_ascii_lowercase());
         self.in_background(async move {
-            let owner = ByVerifiedEmail::entries_async(&this.admin)
-                .with_key(&email)
-                .query()
+            for owner in lookup::find(&this.admin, &email)
                 .await?
-                .pop();
-            if let Some(owner) = owner
-                && let Some(mut account) = Account::get(owner.source.id, &this.admin).await?
-                && let Some(mail) = this.issue(&mut account, MailPurpose::PasswordReset)?
+                .iter()
+                .take(RESET_ACCOUNTS_MAX)
             {
-                account.save(&this.admin).await?;
-                this.outbox()?.send(&mail).await?;
+                if let Some(mut account) = Account::get(owner.header.id, &this.admin).await?
+                    && account.record.contents.email() == owner.contents.email()
+                    && let Some(mail) = this.issue(&mut account, MailPurpose::PasswordReset)?
+                {
+                    account.save(&this.admin).await?;
+                    this.outbox()?.send(&mail).await?;
+                }
             }
             Ok(())
         })
@@ -135,6 +143,10 @@ impl EndUsers {
         account.activate();
         let record = &mut account.record.contents;
         (record.verified_email, record.reset) = (record.claimed_email.take(), None);
+        self.save_verified(account).await
+    }
+
+    async fn save_verified(&self, account: Account) -> Result<()> {
         match account.save(&self.admin).await {
             Err(Error::UniqueKeyViolation { .. }) => Err(Problem::new(
                 409,
@@ -155,9 +167,11 @@ impl EndUsers {
         // Hashing takes long, and the account may have changed.
         let mut account = self.redeem(secret, MailPurpose::PasswordReset).await?;
         account.user.contents.argon_hash = Some(hash);
+        account.activate();
         let record = &mut account.record.contents;
+        record.verified_email = record.email().map(str::to_owned);
         (record.claimed_email, record.verification) = (None, None);
-        account.save(&self.admin).await?;
+        self.save_verified(account).await?;
         Clients(&self.server.storage).forget_failed_logins(user.header.id);
         Ok(())
     }
@@ -173,7 +187,11 @@ impl EndUsers {
                 self.settings.verification_lifetime,
             ),
             MailPurpose::PasswordReset => (
-                &record.verified_email,
+                if record.verified_email.is_some() {
+                    &record.verified_email
+                } else {
+                    &record.claimed_email
+                },
                 &mut record.reset,
                 self.settings.reset_lifetime,
             ),

@@ -3,10 +3,11 @@
 //! An end user is a `User` of `_admin` with an id in `END_USER_IDS`, and an [`EndUser`] record with the same id. All durable
 //! state is in those documents, so any node of a cluster can continue what another has begun. Rate limits are per node.
 
-mod account;
+pub mod account;
 mod audit;
 mod cascade;
 mod links;
+mod lookup;
 mod mail;
 mod policy;
 mod rate_limits;
@@ -23,7 +24,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSchema, ReadLevel, SensitiveString};
 use bonsaidb_local::AsyncDatabase;
-use bonsaidb_local::internal::{Credentials, Hashers};
+use bonsaidb_local::internal::{Credentials, Hashers, Limits};
 use bonsaidb_server::internal::ServerState;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinHandle;
@@ -88,6 +89,7 @@ impl EndUsers {
                  profiles"
             )));
         }
+        admin.as_blocking().limit_end_users(settings.limits);
         Ok(Self {
             server,
             admin,
@@ -143,6 +145,30 @@ impl EndUsers {
             database.with_read_level(ReadLevel::Current),
             collection,
         )))
+    }
+
+    /// Returns the bytes and the documents that a user has stored, if this node has the database.
+    pub(crate) async fn usage(&self, user: u64) -> Option<[u64; 2]> {
+        let database = self
+            .server
+            .storage
+            .database_by_name(&self.database)
+            .await
+            .ok()?
+            .into_blocking();
+        tokio::task::spawn_blocking(move || database.usage_of(user))
+            .await
+            .ok()?
+            .ok()
+    }
+
+    /// Deletes the HTTP sessions of a user, so that the end of a suspension revives none.
+    pub(crate) async fn log_out(&self, user: u64) -> Result<()> {
+        Ok(self.server.sessions.delete_web_of(user).await?)
+    }
+
+    pub(crate) const fn limits(&self) -> &Limits {
+        &self.settings.limits
     }
 
     async fn hash(&self, password: SensitiveString) -> Result<SensitiveString> {

@@ -35,6 +35,9 @@ pub struct EndUser {
     pub claimed_email: Option<String>,
     pub verification: Option<Link>,
     pub reset: Option<Link>,
+    /// Whether staff have withheld the password.
+    #[serde(default)]
+    pub is_suspended: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bonsaidb_core::schema::{Collection, CollectionName, Schematic};
 use bonsaidb_local::config::StorageConfiguration;
+use bonsaidb_local::internal::Limits;
 use bonsaidb_server::{Backend, ServerConfiguration};
 use tokio::sync::{mpsc, oneshot};
 
@@ -19,6 +20,7 @@ pub struct SignUp {
     pub(super) per_address_hourly: u32,
     pub(super) total_hourly: u32,
     pub(super) users_max: u64,
+    pub(super) limits: Limits,
     pub(super) reset_lifetime: Duration,
     pub(super) verification_lifetime: Duration,
     /// The age at which other nodes resolve an unfinished sign-up.
@@ -47,6 +49,12 @@ impl Default for SignUp {
             per_address_hourly: 20,
             total_hourly: 1_000,
             users_max: 1_000_000,
+            limits: Limits {
+                stored_bytes: 100 << 20,
+                documents: 100_000,
+                document_bytes: 1 << 20,
+                writes_per_minute: 1_200,
+            },
             reset_lifetime: Duration::from_secs(60 * 60),
             verification_lifetime: Duration::from_secs(3 * 24 * 60 * 60),
             takeover_after: Duration::from_secs(30),
@@ -93,6 +101,37 @@ impl SignUp {
     /// Limits the number of end users. The default is a million. Zero closes sign-up, and keeps existing accounts working.
     pub const fn users_max(mut self, limit: u64) -> Self {
         self.users_max = limit;
+        self
+    }
+
+    /// Limits the bytes that one user stores in a database with access rules: ids, contents and attachments, before compression. The
+    /// default is 100 MiB.
+    ///
+    /// A document counts for the last end user who has inserted or enlarged it. An update by a validator leaves it with the same user,
+    /// and fails at that user's limit. All anonymous clients count as one user.
+    /// Each shard allows its share of each limit but the size of a document.
+    pub const fn stored_bytes_max(mut self, bytes: u64) -> Self {
+        self.limits.stored_bytes = bytes;
+        self
+    }
+
+    /// Limits the documents of one user. An attachment is one, and one more for each 64 KiB. The default is 100,000.
+    pub const fn documents_max(mut self, limit: u64) -> Self {
+        self.limits.documents = limit;
+        self
+    }
+
+    /// Limits the size to which a user makes a document grow. The default is 1 MiB.
+    pub const fn document_bytes_max(mut self, bytes: u64) -> Self {
+        self.limits.document_bytes = bytes;
+        self
+    }
+
+    /// Limits the writes of one user: so many at once, and then as many a minute. The default is 1,200, and the least is 1.
+    ///
+    /// A transaction is one write, and one more for each 100 documents and each 256 KiB that it stores. Deletions do not count.
+    pub const fn writes_per_minute(mut self, limit: u32) -> Self {
+        self.limits.writes_per_minute = limit;
         self
     }
 

@@ -1,16 +1,18 @@
-//! The routes with which staff list, search and delete end users.
+//! The routes with which staff list, search, suspend and delete end users.
 
 use std::time::{Duration, UNIX_EPOCH};
 
 use bonsaidb_core::admin::User;
-use bonsaidb_core::connection::{AsyncStorageConnection, HasSchema};
+use bonsaidb_core::connection::{AsyncStorageConnection, HasSchema, HasSession};
+use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
 use bonsaidb_core::schema::{NamedCollection, SerializedCollection, SerializedView};
 use bonsaidb_local::AsyncDatabase;
-use bonsaidb_local::internal::END_USER_IDS;
+use bonsaidb_local::internal::{END_USER_IDS, end_users_resource_name};
 use serde_json::{Value, json};
 
 use super::status::rfc3339;
 use super::{Problem, Query, RequestContext, Response, Result};
+use crate::end_users::account::Account;
 use crate::end_users::record::{ByText, EndUser, Record, text_key};
 use crate::restriction::unrestricted;
 
@@ -45,9 +47,10 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
         && let Some(record) = EndUser::get_async(&id, &admin).await?
         && record.contents.is_signed_up()
     {
+        let item = item(&context, &admin, &record).await?;
         return Ok(Response::json(
             200,
-            &json!({ "items": [item(&record)?], "after": null, "total": 1 }),
+            &json!({ "items": [item], "after": null, "total": 1 }),
         )?);
     }
     let prefix = text_key(&search);
@@ -58,7 +61,7 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
     while items.len() < limit.into()
         && let Some(found) = records.next().await
     {
-        items.push(item(&found?.1)?);
+        items.push(item(&context, &admin, &found?.1).await?);
     }
     let token = records.token();
     let after = records.next().await.map(|_| token);
@@ -68,23 +71,47 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
     )?)
 }
 
-fn item(Record { header, contents }: &Record) -> Result<Value> {
+/// Returns what a user has stored and may store, or `null` if that is not known here.
+pub(super) async fn usage(context: &RequestContext<'_>, user: u64) -> Value {
+    let Some(end_users) = context.access.end_users else {
+        return Value::Null;
+    };
+    let Some([bytes, documents]) = end_users.usage(user).await else {
+        return Value::Null;
+    };
+    let limits = end_users.limits();
+    json!({
+        "bytes": bytes,
+        "bytes_max": limits.stored_bytes,
+        "documents": documents,
+        "documents_max": limits.documents,
+    })
+}
+
+async fn item(
+    context: &RequestContext<'_>,
+    admin: &AsyncDatabase,
+    Record { header, contents }: &Record,
+) -> Result<Value> {
+    let is_suspended = contents.is_suspended
+        && Account::get(header.id, admin)
+            .await?
+            .is_some_and(|account| account.is_suspended());
     let created = UNIX_EPOCH.checked_add(Duration::from_secs(contents.created_at));
     Ok(json!({
         "id": header.id,
         "name": contents.name,
         "email": contents.email(),
         "verified": contents.verified_email.is_some(),
+        "suspended": is_suspended,
+        "usage": usage(context, header.id).await,
         "created": rfc3339(created.unwrap_or(UNIX_EPOCH))?,
     }))
 }
 
-/// Deletes an end user. A running server deletes the profile at once, and a stopped one when it starts.
-pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
-    let (admin, name) = (admin(&context).await?, context.param(0));
-    let id = User::load_async(name, &admin)
-        .await?
-        .map(|user| user.header.id);
+/// Returns the account that the path names.
+async fn account(context: &RequestContext<'_>, admin: &AsyncDatabase) -> Result<Account> {
+    let name = context.param(0);
     let missing = || {
         Problem::new(
             404,
@@ -92,9 +119,44 @@ pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
             format!("there is no end user `{name}`"),
         )
     };
+    let id = User::load_async(name, admin)
+        .await?
+        .map(|user| user.header.id);
     let id = id
         .filter(|id| END_USER_IDS.contains(id))
         .ok_or_else(missing)?;
+    Account::get(id, admin).await?.ok_or_else(missing)
+}
+
+#[derive(serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Change {
+    suspended: bool,
+}
+
+/// Suspends an end user, or ends that.
+pub async fn change(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
+    context.storage.check_permission(
+        end_users_resource_name(),
+        &BonsaiAction::Server(ServerAction::DeleteUser),
+    )?;
+    let (admin, Change { suspended }) = (admin(&context).await?, context.body()?);
+    let mut account = account(&context, &admin).await?;
+    if let Some(end_users) = context.access.end_users.filter(|_| account.is_suspended()) {
+        end_users.log_out(account.user.header.id).await?;
+    }
+    account.set_suspended(suspended);
+    account.save(&admin).await?;
+    Ok(Response::no_content())
+}
+
+/// Deletes an end user. A running server deletes the profile at once, and a stopped one when it starts.
+pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
+    let id = account(&context, &admin(&context).await?)
+        .await?
+        .user
+        .header
+        .id;
     context.storage.delete_user(id).await?;
     if let Some(end_users) = context.access.end_users
         && let Err(mut problem) = end_users.resolve(id).await

@@ -7,8 +7,10 @@ use bonsaidb_core::connection::{AsyncLowLevelConnection, Bound, Range, Sort};
 use bonsaidb_core::internal::request::page::{AsyncPages, Page, Selection};
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_local::AsyncDatabase;
+use data_encoding::BASE64;
 
 use super::{BodyStream, Problem, Query, Request, Response, Result};
+use crate::live::{DEPENDENCIES, Dependencies};
 use crate::message::LIVE;
 
 /// The default and maximum number of items per page.
@@ -21,6 +23,11 @@ const PAGE_BYTES: usize = 16 << 20;
 pub trait Rows: Send + 'static {
     /// Adds the rows of a page to `items`.
     fn write(&mut self, page: &Page, items: &mut Items) -> Result<(), Error>;
+
+    /// Returns the included documents that the rows so far depend on, if these are known.
+    fn dependencies(&self) -> Option<Dependencies> {
+        None
+    }
 }
 
 /// The JSON of the items of a page, or of one chunk of NDJSON.
@@ -128,7 +135,13 @@ pub async fn respond(
         let end = end.or_else(|| page.paused_at.as_ref().map(|key| &key[..]));
         after = end.map(|position| page.token(position).to_string());
     }
-    Ok(page_response(request, &items, after.as_deref(), flags))
+    let response = page_response(request, &items, after.as_deref(), flags);
+    Ok(match rows.dependencies().filter(|all| !all.is_empty()) {
+        Some(all) => {
+            response.with_header(DEPENDENCIES, BASE64.encode(&bonsaidb_wire::encode(&all)?))
+        }
+        None => response,
+    })
 }
 
 /// Builds a page from its items, the token of the next page, and its flags.

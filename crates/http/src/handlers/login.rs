@@ -32,6 +32,7 @@ pub async fn whoami(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
         && let Some(record) = end_users.record(id).await?
     {
         whoami["end_user"] = json!(true);
+        whoami["usage"] = super::end_users::usage(&context, id).await;
         whoami["email"] = json!(record.contents.email());
         whoami["verified"] = json!(record.contents.verified_email.is_some());
     }
@@ -59,12 +60,19 @@ struct Credentials {
 pub async fn log_in(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let has_cookie = query.take_flag("cookie")?;
     let Credentials { username, password } = context.body()?;
+    let username = match context.access.end_users {
+        Some(end_users) => end_users.login_name(username).await?,
+        None => username,
+    };
     let login = logins(&context)?.log_in(&username, password.clone()).await;
     if let (Err(Problem { status: 401, .. }), Some(end_users)) = (&login, context.access.end_users)
-        && let Ok(Some(_)) = end_users.find_unverified(&username, password).await
     {
         let detail = "verify your email address first, by the link that was sent to it";
-        return Err(Problem::new(403, "not-verified", detail));
+        match end_users.find_unverified(&username, password).await {
+            Ok(Some(_)) => return Err(Problem::new(403, "not-verified", detail)),
+            Err(suspended @ Problem { status: 403, .. }) => return Err(suspended),
+            _ => {}
+        }
     }
     credentials_response(login?, has_cookie)
 }

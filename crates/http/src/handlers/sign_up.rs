@@ -88,6 +88,7 @@ pub async fn claim_email(context: RequestContext<'_>, _: &mut Query) -> Result<R
         email,
     } = context.body()?;
     end_users.admit_mail(address, &email)?;
+    let username = end_users.login_name(username).await?;
     let id = match end_users
         .find_unverified(&username, password.clone())
         .await?

@@ -15,12 +15,14 @@ use bonsaidb_core::document::Revision;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_server::internal::lock;
 use data_encoding::HEXLOWER;
+use futures_util::FutureExt;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::budget::{Reservation, too_many};
 use super::source::Source;
-use super::{INTERVAL, Live, QueryKey};
+use super::subscriptions::Subscriptions;
+use super::{DEPENDENCIES, INTERVAL, Live, QueryKey, patch};
 use crate::message::{Body, LIVE, Method, Request};
 use crate::problem::{Problem, Result};
 use crate::server_sent::event;
@@ -36,10 +38,14 @@ pub struct Evaluation {
     /// The event that clients get.
     pub event: Vec<u8>,
     pub problem: Option<Problem>,
+    /// The id of the former result, and a shorter event for the clients that have that.
+    pub patch: Option<(String, Vec<u8>)>,
+    /// The hashes of its items, if it is a list.
+    items: Vec<u128>,
 }
 
 impl Evaluation {
-    fn new(result: Result<(Vec<u8>, Option<String>)>) -> Self {
+    fn new(result: Result<(Vec<u8>, Option<String>)>, former: Option<&Self>) -> Self {
         let (body, token, problem) = match result {
             Ok((body, token)) => (body, token, None),
             Err(problem) => (
@@ -53,11 +59,27 @@ impl Evaluation {
         let hash = Revision::new(stable.as_ref().map_or(&body[..], String::as_bytes)).sha256;
         let id = HEXLOWER.encode(&hash[..ID_BYTES]);
         let name = problem.as_ref().map(|_| "problem");
+        let (items, patch) =
+            patch::compare(former.map_or(&[], |former| &former.items), &body).unzip();
+        let patch = former.zip(patch.filter(|patch| patch.len() < body.len() / 2));
         Self {
             event: event(Some(&id), name, &body),
+            patch: patch.map(|(former, patch)| {
+                (
+                    former.id.clone(),
+                    event(Some(&id), Some("patch"), patch.as_bytes()),
+                )
+            }),
+            items: items.unwrap_or_default(),
             id,
             problem,
         }
+    }
+
+    fn bytes(&self) -> usize {
+        self.event.len()
+            + size_of_val(&self.items[..])
+            + self.patch.as_ref().map_or(0, |(_, event)| event.len())
     }
 }
 
@@ -78,14 +100,15 @@ pub struct Group {
 impl Group {
     pub async fn run(self) {
         let live = &self.live.0;
+        let mut source = self.source.clone();
         // Subscribe before evaluating, so that no change is missed.
-        while let Ok(subscriptions) = self.source.subscribe(&live.storage, &self.client).await {
-            let mut changed = pin!(async { tokio::join!(self.refresh(), subscriptions.changed()) });
+        while let Ok(subscriptions) = source.subscribe(&live.storage, &self.client).await {
+            let mut changed = pin!(self.follow(&mut source, subscriptions));
             loop {
                 tokio::select! {
-                    _ = &mut changed => break,
+                    () = &mut changed => break,
                     () = self.reservation.evicted.notified() =>
-                        return self.publish(Evaluation::new(Err(too_many()))),
+                        return self.publish(Evaluation::new(Err(too_many()), None)),
                     () = self.latest.closed() => if self.live.remove_unused(&self) {
                         return;
                     },
@@ -94,17 +117,42 @@ impl Group {
         }
     }
 
-    /// Evaluates the query, and waits out the minimum interval.
-    async fn refresh(&self) {
-        let begun = Instant::now();
-        self.publish(Evaluation::new(self.evaluate().await));
+    /// Evaluates the query, and waits until that is due again.
+    async fn follow(&self, source: &mut Source, subscriptions: Subscriptions) {
+        let covered = async {
+            let new = self.refresh().await;
+            let Source::Documents(documents) = source else {
+                return Ok(());
+            };
+            // The subscriptions would miss a change of a document that is newly included.
+            match std::mem::replace(&mut documents.dependencies, new) {
+                old @ Some(_) if old != documents.dependencies => Err(()),
+                _ => Ok(()),
+            }
+        };
+        let _ = tokio::try_join!(covered, subscriptions.changed().map(Ok));
+    }
+
+    /// Evaluates the query, and waits out the minimum interval. Returns the dependencies of the result.
+    async fn refresh(&self) -> Option<String> {
+        let (begun, mut dependencies) = (Instant::now(), None);
+        let (result, former) = (
+            self.evaluate(&mut dependencies).await,
+            self.latest.borrow().clone(),
+        );
+        self.publish(Evaluation::new(result, former.as_deref()));
+        drop(former);
         // Limit a slow query to a duty cycle of 50 %.
         let elapsed = begun.elapsed();
         sleep(elapsed.max(INTERVAL.saturating_sub(elapsed))).await;
+        dependencies
     }
 
     /// Runs the query with the group's permissions. Returns the body, and its page token.
-    async fn evaluate(&self) -> Result<(Vec<u8>, Option<String>)> {
+    async fn evaluate(
+        &self,
+        dependencies: &mut Option<String>,
+    ) -> Result<(Vec<u8>, Option<String>)> {
         let live = &self.live.0;
         let _permits = (
             self.reservation.permits.acquire().await,
@@ -118,17 +166,24 @@ impl Group {
             return Err(Problem::invalid("a stream cannot be a live query"));
         };
         if response.status < 400 {
-            let token = response.headers.into_iter().find(|(name, _)| name == LIVE);
-            return Ok((body, token.map(|(_, token)| token)));
+            let header = |wanted| {
+                response
+                    .headers
+                    .iter()
+                    .find(|(name, _)| name == wanted)
+                    .map(|(_, value)| value.clone())
+            };
+            *dependencies = header(DEPENDENCIES);
+            return Ok((body, header(LIVE)));
         }
         let problem = serde_json::from_slice(&body);
         Err(problem.map_err(Error::internal)?)
     }
 
     fn publish(&self, mut result: Evaluation) {
-        let resized = lock(&self.live.0.budget).resize(&self.reservation, result.event.len());
+        let resized = lock(&self.live.0.budget).resize(&self.reservation, result.bytes());
         if let Err(problem) = resized {
-            result = Evaluation::new(Err(problem));
+            result = Evaluation::new(Err(problem), None);
         }
         self.latest.send_if_modified(|latest| {
             let is_new = latest.as_ref().is_none_or(|latest| latest.id != result.id);

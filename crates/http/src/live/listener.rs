@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use super::group::{Evaluation, Latest};
 use super::source::Source;
-use super::{Live, QueryKey};
+use super::{Live, PATCHES, QueryKey};
 use crate::message::{BodyStream, Request, Response};
 use crate::problem::{Problem, Result};
 use crate::query::Query;
@@ -48,6 +48,7 @@ pub async fn listen(
         latest: watch::channel(None).1,
         last_id: request.header("last-event-id").map(str::to_owned),
         is_finished: false,
+        takes_patches: request.header(PATCHES).is_some(),
         sending: None,
     };
     let (mut result, is_new) = listener.join().await?;
@@ -79,6 +80,7 @@ struct Listener {
     /// The id of the client's last event.
     last_id: Option<String>,
     is_finished: bool,
+    takes_patches: bool,
     /// The result being sent, and the offset reached. Listeners share it, so a slow one holds no copy.
     sending: Option<(Arc<Evaluation>, usize)>,
 }
@@ -104,7 +106,14 @@ impl Listener {
         if self.last_id.as_ref() == Some(&result.id) {
             return None;
         }
-        self.last_id = Some(result.id.clone());
+        let former = self.last_id.replace(result.id.clone());
+        if let Some((base, patch)) = &result.patch
+            && self.takes_patches
+            && former.as_ref() == Some(base)
+            && patch.len() <= CHUNK_BYTES
+        {
+            return Some(patch.clone());
+        }
         // A denial ends the stream. A 404 does not, since the document may be created again.
         let is_refusal = |problem: &Problem| matches!(problem.status, 401 | 403);
         self.is_finished = result.problem.as_ref().is_some_and(is_refusal);

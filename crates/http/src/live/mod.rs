@@ -7,6 +7,7 @@
 mod budget;
 mod group;
 mod listener;
+mod patch;
 mod source;
 mod subscriptions;
 
@@ -26,8 +27,10 @@ use tokio::sync::{Semaphore, watch};
 use self::budget::{Budget, Limits};
 use self::group::{Group, Latest};
 pub use self::listener::listen;
+pub use self::patch::PATCHES;
 use self::source::Source;
 pub use self::source::is_live;
+pub use self::subscriptions::{DEPENDENCIES, Dependencies};
 use crate::message::{Request, Response};
 use crate::problem::Result;
 

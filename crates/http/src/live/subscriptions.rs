@@ -8,6 +8,7 @@ use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Segment, Test};
 use bonsaidb_core::internal::request::AsyncService;
 use bonsaidb_core::internal::request::change::{Change, ChangeRequest, Subject};
+use bonsaidb_core::schema::CollectionName;
 use bonsaidb_local::AsyncDatabase;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -17,6 +18,12 @@ use crate::lookup::Collection;
 
 /// The polling interval for sources without change notifications.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The documents that the includes of a result have read, or would have if they existed.
+pub type Dependencies = Vec<(CollectionName, Filter)>;
+
+/// The header of an evaluation's response that has them.
+pub const DEPENDENCIES: &str = "bonsaidb-dependencies";
 
 /// Documents of a database: all, those of a collection, or one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -29,6 +36,8 @@ pub struct Documents {
     /// The other parameters that may read further collections, with their values.
     pub joining: Vec<(&'static str, String)>,
     pub reads_attachments: bool,
+    /// The encoded [`Dependencies`] of the last result. Without them, an include depends on its whole collection.
+    pub dependencies: Option<String>,
 }
 
 /// The subscriptions of one evaluation.
@@ -87,8 +96,13 @@ impl Subscriptions {
                 .unwrap_or_default(),
         };
         let mut subject = Subject::documents(collection.name.clone(), filter);
+        let has_includes = all.add_dependencies(source, client).await.is_some();
         if let Ok(evaluator) = schematic.evaluator(&collection.name) {
-            for (name, text) in &source.joining {
+            for (name, text) in source
+                .joining
+                .iter()
+                .filter(|(name, _)| !has_includes || *name != "include")
+            {
                 subject
                     .include(&crate::joins::relations(&evaluator, name, text).unwrap_or_default());
             }
@@ -107,6 +121,18 @@ impl Subscriptions {
             .await;
         }
         all
+    }
+
+    async fn add_dependencies(&mut self, source: &Documents, client: &AsyncDatabase) -> Option<()> {
+        let encoded = data_encoding::BASE64
+            .decode(source.dependencies.as_ref()?.as_bytes())
+            .ok()?;
+        for (collection, filter) in bonsaidb_wire::decode::<Dependencies>(&encoded).ok()? {
+            self.add(client, Subject::documents(collection, filter))
+                .await
+                .ok()?;
+        }
+        Some(())
     }
 
     async fn add_or_poll(&mut self, database: &AsyncDatabase, subject: Subject) {

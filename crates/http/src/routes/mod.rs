@@ -320,6 +320,9 @@ routes! {
     GET "/end-users" LIST_END_USERS "List or search end users" => end_users::list {
         query: &[END_USER_SEARCH], response: END_USERS, errors: &[404]
     };
+    PATCH "/end-users/{user}" DELETE_USER "Suspend an end user, or end that" => end_users::change {
+        body: r#"{"suspended": true}"#
+    };
     DELETE "/end-users/{user}" DELETE_USER
         "Delete an end user and its profile" => end_users::delete
     {

@@ -128,6 +128,8 @@ pub const END_USERS: &str = r#"{
         "name": "ada",
         "email": {"..": "ada@example.com"},
         "verified": true,
+        "suspended": false,
+        "usage": {"..": {"bytes": 9, "bytes_max": 100, "documents": 1, "documents_max": 10}},
         "created": "2031-03-20T04:31:47Z"
     }],
     "after": {"..": null},

@@ -34,7 +34,13 @@ impl Http {
         host: &str,
         request: Request<RequestBody>,
     ) -> Response<HttpBody> {
-        let origin = Origin::of(request.headers(), host, &self.settings.origins);
+        let mut origin = Origin::of(request.headers(), host, &self.settings.origins);
+        if origin != Origin::Same
+            && request.headers().contains_key("sec-fetch-site")
+            && gateway::is_upload(Method::Put, path(request.uri()))
+        {
+            origin = origin.or_navigation(&request); // The path is that of a file.
+        }
         let uri = request.uri().clone();
         let mut response = if request.method() == hyper::Method::OPTIONS {
             origin.preflight()
@@ -217,7 +223,7 @@ fn path(uri: &hyper::Uri) -> &str {
 }
 
 /// Returns the target without `/api`, and separately the `ticket` parameter, which no route accepts.
-fn target(uri: &hyper::Uri) -> (String, Option<String>) {
+pub(super) fn target(uri: &hyper::Uri) -> (String, Option<String>) {
     let path = path(uri);
     let mut ticket = None;
     let pairs = uri.query().unwrap_or_default().split('&');

@@ -42,7 +42,7 @@ impl<'a> Authenticator<'a> {
         (host, origin): (&str, &Origin),
         ticket: Option<&str>,
     ) -> Result<Self> {
-        let cookie = Cookie::of(host, caller.is_secure || caller.is_proxy);
+        let cookie = Cookie::of(host, caller.is_secure || caller.is_proxy).for_request(headers);
         let bearer = headers.get(header::AUTHORIZATION);
         let cookie_secret = cookie.find(headers).filter(|_| *origin == Origin::Same);
         let has_credentials = bearer.is_some() || ticket.is_some() || cookie_secret.is_some();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bonsaidb_server::internal::{ActivityFlag, MemoryPermit, Quota, Unsent};
+use bonsaidb_server::internal::{MemoryPermit, Quota, Unsent};
 use futures_util::stream;
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, StreamBody};
@@ -15,6 +15,7 @@ use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Request, Response, StatusCode};
 use tokio::time::timeout;
 
+use super::activity::RequestGuard;
 use crate::gateway::{self, BODY_BYTES_MAX, BodyStream, Problem};
 use crate::problem::Result;
 
@@ -134,23 +135,6 @@ pub struct HttpBody {
     pub(super) guard: Option<RequestGuard>,
 }
 
-/// A guard for a request in flight.
-#[derive(Debug)]
-pub(super) struct RequestGuard(ActivityFlag);
-
-impl RequestGuard {
-    pub fn begin(activity: &ActivityFlag) -> Self {
-        activity.set_active(true);
-        Self(activity.clone())
-    }
-}
-
-impl Drop for RequestGuard {
-    fn drop(&mut self) {
-        self.0.set_active(false);
-    }
-}
-
 impl HttpBody {
     pub(super) fn streamed(body: UnsyncBoxBody<Bytes, BoxError>) -> Self {
         Self {
@@ -175,12 +159,17 @@ impl Body for HttpBody {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
-        if let Some(stream) = &mut self.stream {
-            return Pin::new(stream).poll_frame(context);
+        let frame = if let Some(stream) = &mut self.stream {
+            Pin::new(stream).poll_frame(context)
+        } else {
+            let length = self.buffer.len().min(SMALL_BYTES);
+            let chunk = self.buffer.split_to(length);
+            Poll::Ready((length > 0).then(|| Ok(Frame::data(chunk))))
+        };
+        if let Some(guard) = &self.guard {
+            guard.set_writing(frame.is_ready());
         }
-        let length = self.buffer.len().min(SMALL_BYTES);
-        let chunk = self.buffer.split_to(length);
-        Poll::Ready((length > 0).then(|| Ok(Frame::data(chunk))))
+        frame
     }
 
     fn is_end_stream(&self) -> bool {

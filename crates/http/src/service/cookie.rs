@@ -1,9 +1,33 @@
-//! The HTTP session cookie of the admin console: its name, its security attributes and its parsing.
+//! The session cookies: their names, their security attributes and their parsing.
+//!
+//! The console has its own, so that an operator can use it beside the application, where they are another user.
 
-use bonsaidb_server::internal::WEB_SESSION_LIFETIME;
-use hyper::header::{self, HeaderMap};
+use hyper::Request;
+use hyper::header::{self, HeaderMap, HeaderValue};
 
 use super::host::is_local;
+
+/// The header that selects the cookie of the console.
+const CONSOLE: &str = "bonsaidb-console";
+/// The longest life that browsers allow. The server ends a session that is not used.
+const MAX_AGE_S: u64 = 400 * 24 * 60 * 60;
+
+/// Turns a request below `/admin/api` into one below `/api` that uses the cookie of the console.
+pub(super) fn route_console<B>(request: &mut Request<B>) {
+    if !request.uri().path().starts_with("/admin/api/") {
+        return;
+    }
+    let mut parts = request.uri().clone().into_parts();
+    parts.path_and_query = parts
+        .path_and_query
+        .and_then(|all| all.as_str().strip_prefix("/admin")?.parse().ok());
+    if let Ok(uri) = parts.try_into() {
+        *request.uri_mut() = uri;
+        request
+            .headers_mut()
+            .insert(CONSOLE, HeaderValue::from_static(""));
+    }
+}
 
 /// The cookie of a host.
 #[derive(Clone, Debug)]
@@ -29,6 +53,14 @@ impl Cookie {
         Self { name, is_secure }
     }
 
+    /// Returns the cookie of the console instead, if the request is from there.
+    pub fn for_request(mut self, headers: &HeaderMap) -> Self {
+        if headers.contains_key(CONSOLE) {
+            self.name += "-console";
+        }
+        self
+    }
+
     /// Returns its value in a request.
     pub fn find<'a>(&self, headers: &'a HeaderMap) -> Option<&'a str> {
         let value = headers.get_all(header::COOKIE).iter().find_map(|cookies| {
@@ -48,7 +80,7 @@ impl Cookie {
 
     /// Returns the `Set-Cookie` value that stores `value`.
     pub fn set(&self, value: &str) -> String {
-        self.header(value, WEB_SESSION_LIFETIME.as_secs())
+        self.header(value, MAX_AGE_S)
     }
 
     /// Returns the `Set-Cookie` value that deletes the cookie.
@@ -59,13 +91,18 @@ impl Cookie {
     fn header(&self, value: &str, seconds: u64) -> String {
         let secure = if self.is_secure { "; Secure" } else { "" };
         let name = &self.name;
-        format!("{name}={value}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Strict{secure}")
+        // A link from another site may open a page of the application as its user.
+        let sites = if name.ends_with("-console") {
+            "Strict"
+        } else {
+            "Lax"
+        };
+        format!("{name}={value}; Path=/; Max-Age={seconds}; HttpOnly; SameSite={sites}{secure}")
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use hyper::header::HeaderValue;
 
     use super::*;
 

@@ -27,8 +27,11 @@ impl Http {
     pub(super) async fn respond(
         &self,
         caller: &HttpClient,
-        request: Request<RequestBody>,
+        mut request: Request<RequestBody>,
     ) -> Response<HttpBody> {
+        if self.settings.has_console {
+            super::cookie::route_console(&mut request);
+        }
         let mut labels = labels(&request);
         if self.site_for(&request).is_some() {
             labels.operation = "application";

@@ -1,6 +1,7 @@
 //! The HTTP service: a JSON API below `/api`, the console below `/admin`, metrics, and WebSocket upgrades.
 
 mod account_page;
+mod activity;
 mod api;
 mod authentication;
 mod body;
@@ -11,6 +12,7 @@ mod cookie;
 mod extension;
 mod health;
 mod host;
+mod live_socket;
 mod metrics;
 mod origin;
 mod proxies;
@@ -136,7 +138,7 @@ impl Http {
             _ => {}
         }
         let site = self.site_for(&request);
-        if site.is_none() && is_upgrade(&request) {
+        if site.is_none() && is_upgrade(&request) && request.uri().path() != live_socket::PATH {
             return self.serve_upgrade(caller, request);
         }
         let host = match self.check_host(caller, &request) {
@@ -148,6 +150,11 @@ impl Http {
             (Some(site), _) => self.serve_site(site, caller, meter, &host, request).await,
             _ if path.starts_with(account_page::PATH) && self.state.end_users.get().is_some() => {
                 account_page::respond(&request)
+            }
+            _ if path == live_socket::PATH => {
+                Box::pin(self.open_live_socket(caller, &host, request))
+                    .await
+                    .unwrap_or_else(problem_response)
             }
             (_, Some("api")) if path.len() > 4 => {
                 self.serve_api(caller, meter, &host, request).await
@@ -218,6 +225,10 @@ fn empty(status: StatusCode) -> Response<HttpBody> {
 
 #[async_trait]
 impl HttpService for Http {
+    fn speaks_http2(&self) -> bool {
+        true
+    }
+
     async fn handle_connection<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         &self,
         connection: S,

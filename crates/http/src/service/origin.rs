@@ -9,8 +9,8 @@ use crate::problem::{Problem, Result};
 
 /// The methods and headers that cross-origin requests may use.
 const METHODS: &str = "GET, POST, PUT, PATCH, DELETE";
-const HEADERS: &str =
-    "accept, authorization, content-type, if-match, if-none-match, if-range, last-event-id, range";
+const HEADERS: &str = "accept, authorization, bonsaidb-patches, content-type, if-match, \
+                       if-none-match, if-range, last-event-id, range";
 
 /// The origin of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,6 +46,23 @@ impl Origin {
             Self::Same
         } else {
             Self::Foreign
+        }
+    }
+
+    /// Lets a page or a file know its user when a tab opens it: by a typed URL, a bookmark or a link. No other site reads the response.
+    pub fn or_navigation<B>(self, request: &hyper::Request<B>) -> Self {
+        let has = |name, value| {
+            request
+                .headers()
+                .get(name)
+                .is_some_and(|found| found == value)
+        };
+        let is_link = has("sec-fetch-mode", "navigate") && has("sec-fetch-dest", "document");
+        let is_typed = self == Self::None && has("sec-fetch-site", "none");
+        if is_typed || (is_link && request.method().is_safe()) {
+            Self::Same
+        } else {
+            self
         }
     }
 

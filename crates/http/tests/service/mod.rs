@@ -189,7 +189,7 @@ impl Fixture {
         let session = session.send().await;
         assert_eq!(session.json(), json!({"user": "ada"}));
         let cookie = session.header("set-cookie");
-        assert!(cookie.contains("HttpOnly") && cookie.contains("SameSite=Strict"));
+        assert!(cookie.contains("HttpOnly") && cookie.contains("SameSite=Lax"));
         cookie.split(';').next().unwrap().to_owned()
     }
 }

@@ -121,7 +121,7 @@ async fn cross_origin_websockets_need_an_allowed_origin() {
             .with("host", host)
             .with("connection", "upgrade")
             .with("upgrade", "websocket")
-            .with("sec-websocket-protocol", "bonsaidb.9")
+            .with("sec-websocket-protocol", "bonsaidb.10")
             .with("sec-websocket-version", "13")
             .with("sec-websocket-key", "dGhlIHNhbXBsZSBub25jZQ==");
         if let Some(origin) = origin {

@@ -22,6 +22,9 @@ pub use subscriptions::Subscriptions;
 pub struct Auth {
     pub sessions: Sessions,
     pub logins: Mutex<Logins>,
+    /// The limits of end users, once sign-up is enabled.
+    #[cfg(feature = "access")]
+    pub limits: std::sync::OnceLock<bonsaidb_engine::usage::Limits>,
     #[cfg(feature = "password-hashing")]
     pub passwords: std::sync::Arc<crate::passwords::Passwords>,
 }

@@ -3,6 +3,8 @@
 mod key_permissions;
 mod operator;
 mod pubsub;
+#[cfg(feature = "access")]
+mod quota;
 mod routing;
 pub(crate) mod steps;
 mod target;
@@ -267,7 +269,7 @@ impl Policy for Database {
         match &self.storage.actor {
             _ if !self.schematic().is_governed() => None,
             Some(actor) => Some(Actor::clone(actor)),
-            None => Some(Actor::of(self.session()?, self.name())),
+            None => Some(self.with_quota(Actor::of(self.session()?, self.name()))),
         }
     }
 }

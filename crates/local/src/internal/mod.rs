@@ -41,6 +41,7 @@ pub use crate::database_name::ELSEWHERE_FILE;
 pub use crate::host::{Placement, Policy};
 pub use crate::shards::name::{base_name, is_part_of};
 pub use bonsaidb_engine::catalog::step_records::StepRecords;
+pub use bonsaidb_engine::usage::Limits;
 
 #[cfg(all(feature = "async", feature = "password-hashing"))]
 pub use self::{clients::Clients, hashers::Hashers};

@@ -126,6 +126,8 @@ impl StorageState {
                 auth: Arc::new(Auth {
                     sessions: Sessions::new(this.clone(), baseline, subscriptions),
                     logins: Mutex::default(),
+                    #[cfg(feature = "access")]
+                    limits: std::sync::OnceLock::new(),
                     #[cfg(feature = "password-hashing")]
                     passwords: crate::passwords::Passwords::new(configuration.argon.clone()).into(),
                 }),

@@ -59,7 +59,7 @@ impl<'a> ReferenceCheck<'a> {
             let emissions = map(key.field_index(self.schematic)?, index, &document)?;
             for target_id in emissions.keys().filter_map(|one| key.target_id(one)) {
                 match targets.map_or(Ok(false), |table| has_row(self.snapshot, table, target_id)) {
-                    Ok(false) => *count += 1,
+                    Ok(false) if !is_queued(self.snapshot, target, target_id) => *count += 1,
                     Err(error) if !error.is_damaged_data() => return Err(error),
                     _ => continue, // The store reports damage.
                 }
@@ -91,4 +91,13 @@ impl<'a> ReferenceCheck<'a> {
         }
         self.problems
     }
+}
+
+/// Whether the cascade of a deleted document is still running.
+fn is_queued(snapshot: &Snapshot, collection: &CollectionName, id: &[u8]) -> bool {
+    use bonsaidb_engine::{cascades, tables};
+    matches!(
+        tables::read_row(snapshot, tables::META_TABLE, &cascades::key(collection, id)),
+        Ok(Some(_))
+    )
 }

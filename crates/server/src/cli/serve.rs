@@ -212,7 +212,13 @@ impl Serve {
         let mut extension: Task = Box::pin(async { Ok(()) });
         if let Some(options) = &self.extension {
             let (fallback, task) = options.start(&resolved, server).await?;
-            (service, extension) = (Arc::new(Chain(service, fallback)), task);
+            // An application's service gets only the protocols that it has named.
+            service = if service.is_absent() {
+                fallback
+            } else {
+                Arc::new(Chain(service, fallback))
+            };
+            extension = task;
         }
         server.state().open_databases_then(|storage, shutdown| {
             log_problems(storage, || shutdown.has_begun());
@@ -224,7 +230,7 @@ impl Serve {
                 listen_https(server, secure, service),
                 extension,
                 close_control_socket(server),
-                server.listen_for_shutdown()
+                async { Ok(crate::signals::listen(&server.state().shutdown, true).await?) }
             )
         };
         let serving = Box::pin(serving);

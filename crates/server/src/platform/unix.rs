@@ -21,15 +21,15 @@ pub fn interrupts() -> io::Result<Signal> {
     signal(SignalKind::interrupt())
 }
 
-/// Waits for SIGTERM or SIGQUIT.
-pub async fn terminated() -> io::Result<()> {
+/// Waits for SIGTERM or SIGQUIT. Returns whether it leaves time for a graceful shutdown.
+pub async fn terminated() -> io::Result<bool> {
     let (mut terminate, mut quit) = (
         signal(SignalKind::terminate())?,
         signal(SignalKind::quit())?,
     );
     tokio::select! {
-        _ = terminate.recv() => Ok(()),
-        _ = quit.recv() => Ok(()),
+        _ = terminate.recv() => Ok(true),
+        _ = quit.recv() => Ok(false),
     }
 }
 

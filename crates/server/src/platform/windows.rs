@@ -15,12 +15,12 @@ pub const FORBIDDEN_PORT_ADVICE: &str = "another program has the port, or Window
 
 /// Waits for Ctrl+Break, the closing of the console, or the shutdown of the system. After the last two, Windows ends the
 /// process within about five seconds. The logoff event is not among them: a service gets it for every user.
-pub async fn terminated() -> io::Result<()> {
+pub async fn terminated() -> io::Result<bool> {
     let (mut broken, mut closed, mut shutdown) = (ctrl_break()?, ctrl_close()?, ctrl_shutdown()?);
     tokio::select! {
-        _ = broken.recv() => Ok(()),
-        _ = closed.recv() => Ok(()),
-        _ = shutdown.recv() => Ok(()),
+        _ = broken.recv() => Ok(false),
+        _ = closed.recv() => Ok(false),
+        _ = shutdown.recv() => Ok(false),
     }
 }
 

@@ -183,7 +183,7 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// [`Error::Io`](crate::Error::Io) if signals cannot be received.
     pub async fn listen_for_shutdown(&self) -> Result<()> {
-        Ok(signals::listen(&self.state().shutdown).await?)
+        Ok(signals::listen(&self.state().shutdown, false).await?)
     }
 }
 

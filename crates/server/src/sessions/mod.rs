@@ -14,6 +14,7 @@ mod records;
 mod tests;
 
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -21,8 +22,11 @@ use bonsaidb_core::admin::{AuthenticationToken, User};
 use bonsaidb_core::connection::{
     AsyncStorageConnection, HasSession, Identity, IdentityReference, ReadLevel,
 };
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::boxed;
-use bonsaidb_core::schema::{NamedCollection, NamedReference, SerializedCollection};
+use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
+use bonsaidb_core::schema::{Collection, NamedCollection, NamedReference, SerializedCollection};
+use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::sync::lock;
 use bonsaidb_local::internal::Credentials;
@@ -30,8 +34,8 @@ use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use bonsaidb_wire::Secret;
 
 pub use self::last_bearer::LastBearer;
+pub use self::records::fingerprint;
 pub(crate) use self::records::{StoredSession, WebSession};
-pub use self::records::{WEB_SESSION_LIFETIME, fingerprint};
 
 /// The time in which a session can be resumed after its connection, or the server, has ended.
 const RESUME_WINDOW: Duration = Duration::from_secs(600);
@@ -41,6 +45,7 @@ const RESUMABLE_MAX: usize = 100_000;
 const RESUMABLE_PER_IDENTITY: usize = 100;
 /// The capacity of the cache of bearer sessions, which is cleared when it is full.
 const BEARERS_MAX: usize = 10_000;
+const RENEWAL_INTERVAL_S: u64 = 24 * 60 * 60;
 /// The prefix that distinguishes the secret of an HTTP session from an authentication token.
 const WEB_PREFIX: &str = "bdb_session_";
 
@@ -78,6 +83,8 @@ pub struct Bearer {
     record: Option<u128>,
     /// The commit count before the record was last read, and its expiry: 0 if it is gone.
     confirmed: Mutex<(Option<u64>, u64)>,
+    /// The time of the last attempt to extend it, in minutes since the Unix epoch.
+    renewed_minute: AtomicU64,
 }
 
 impl Resumable {
@@ -293,6 +300,22 @@ impl SessionStore {
         Ok(secret)
     }
 
+    /// Deletes all HTTP sessions of a user. It reads those of all users.
+    #[boxed]
+    pub async fn delete_web_of(&self, user: u64) -> Result<()> {
+        let mut next = Some(0);
+        while let Some(start) = next {
+            let page = WebSession::list_async(start.., &self.records)
+                .limit(1_000)
+                .await?;
+            next = page.last().and_then(|last| last.header.id.checked_add(1));
+            for session in page.iter().filter(|session| session.contents.user == user) {
+                self.delete_web(session.header.id).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Like [`find_bearer`](Self::find_bearer), with the cache of a connection.
     pub async fn find_cached_bearer(
         &self,
@@ -300,13 +323,32 @@ impl SessionStore {
         anonymous: &AsyncStorage,
         secret: &str,
     ) -> Result<Option<BearerSession>> {
-        if let Some(session) = last.get(secret)
-            && self.is_valid(&session).await?
+        let found = match last.get(secret) {
+            Some(session) if self.is_valid(&session).await? => Some(session),
+            _ => self
+                .find_bearer(anonymous, secret)
+                .await?
+                .inspect(|session| last.set(secret, session)),
+        };
+        Ok(found.inspect(|session| self.renew(session)))
+    }
+
+    /// Extends an HTTP session in the background, once a day. An update cannot bring back a record that a logout has deleted.
+    fn renew(&self, session: &Bearer) {
+        let (Some(key), now) = (session.record, records::now()) else {
+            return;
+        };
+        let expires_at = now + records::WEB_SESSION_LIFETIME.as_secs();
+        if lock(&session.confirmed).1 + RENEWAL_INTERVAL_S < expires_at
+            && session.renewed_minute.swap(now / 60, Ordering::Relaxed) != now / 60
         {
-            return Ok(Some(session));
+            let records = self.records.clone();
+            tokio::spawn(async move {
+                let mut record = WebSession::get_async(&key, &records).await.ok()??;
+                record.contents.expires_at = expires_at;
+                record.update_async(&records).await.ok() // After a failure, a later request tries again.
+            });
         }
-        let found = self.find_bearer(anonymous, secret).await?;
-        Ok(found.inspect(|session| last.set(secret, session)))
     }
 
     /// Returns the session of an authentication token or of an HTTP session's secret, if it is valid.
@@ -362,6 +404,7 @@ impl SessionStore {
             storage,
             record,
             confirmed: Mutex::default(),
+            renewed_minute: AtomicU64::new(0),
         }))
     }
 
@@ -400,12 +443,16 @@ impl SessionStore {
     #[boxed]
     async fn delete_web(&self, key: u128) -> Result<()> {
         let _cached = lock(&self.bearers).remove(&key);
-        let Some(found) = WebSession::get_async(&key, &self.records).await? else {
-            return Ok(());
-        };
-        match found.delete_async(&self.records).await {
-            Err(Error::DocumentNotFound(..) | Error::DocumentConflict(..)) => Ok(()),
-            deleted => deleted,
+        // In any revision, since a request may be extending it.
+        let deletion = Modification::new(
+            Target::Id(DocumentId::new::<u128, _>(&key)?),
+            Mutation::Delete,
+        );
+        let deletion =
+            Transaction::from(Operation::modify(WebSession::collection_name(), deletion));
+        match deletion.apply_async(&self.records).await {
+            Err(Error::DocumentNotFound(..)) => Ok(()),
+            deleted => deleted.map(drop),
         }
     }
 }

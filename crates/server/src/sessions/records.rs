@@ -9,7 +9,7 @@ use bonsaidb_core::schema::Collection;
 use bonsaidb_local::internal::Proof;
 use serde::{Deserialize, Serialize};
 
-/// The lifetime of an HTTP session.
+/// The time after which an HTTP session ends, unless it is used.
 pub const WEB_SESSION_LIFETIME: Duration = Duration::from_secs(14 * 24 * 60 * 60);
 
 /// A session of the wire protocol, which its client can resume on another connection.

@@ -130,3 +130,34 @@ async fn a_stored_http_session_is_valid_until_it_expires() {
         assert_eq!(find(&store, secret).await.is_some(), expires_at > 1);
     }
 }
+
+#[tokio::test]
+async fn a_request_extends_an_http_session() {
+    let (store, _) = open().await;
+    let user = User::load_async("ada", &store.storage.admin().await)
+        .await
+        .unwrap()
+        .unwrap();
+    let (secret, expires_at) = ("bdb_session_aged", records::now() + 3_600);
+    let record = WebSession {
+        secret_hash: fingerprint(secret),
+        user: user.header.id,
+        password_fingerprint: fingerprint(user.contents.argon_hash.unwrap().as_bytes()),
+        expires_at,
+    };
+    let mut record = record.push_into_async(&store.records).await.unwrap();
+    store
+        .find_cached_bearer(&LastBearer::default(), &store.storage, secret)
+        .await
+        .unwrap()
+        .unwrap();
+    let extended = async {
+        while record.contents.expires_at < expires_at + 13 * 24 * 3_600 {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+            record.refresh_async(&store.records).await.unwrap();
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), extended)
+        .await
+        .unwrap();
+}

@@ -25,13 +25,15 @@ pub(crate) enum WriteKind {
     Foreign(LogIndex),
 }
 
-/// A key that is updated by a max merge.
+/// A key that is updated by a max merge, or by a sum.
 #[derive(Debug)]
-pub(crate) struct MaxMerge {
+pub(crate) struct MergedKey {
     pub(crate) table: TableId,
     pub(crate) key: Key,
     /// The key's value before this draft.
     pub(crate) base: Option<Vec<u8>>,
+    /// The change of a [row of counters](super::counters).
+    pub(crate) delta: Option<[i64; 2]>,
 }
 
 /// A planned transaction, not yet admitted.
@@ -41,7 +43,7 @@ pub(crate) struct Draft {
     pub(crate) writes: Writes,
     pub(crate) appends: Vec<Append>,
     pub(crate) read_set: ReadSet,
-    pub(crate) max_merges: Vec<MaxMerge>,
+    pub(crate) merges: Vec<MergedKey>,
     pub(crate) catalog: Option<Box<CatalogChange>>,
     pub(crate) sequence_min: Sequence,
     /// The table and the key prefix for the gap before a new [timeline](super::timeline).
@@ -96,7 +98,7 @@ impl Draft {
             writes,
             appends: Vec::new(),
             read_set: ReadSet::default(),
-            max_merges: Vec::new(),
+            merges: Vec::new(),
             catalog: catalog.map(Box::new),
             sequence_min: Sequence::default(),
             gaps: None,
@@ -115,7 +117,7 @@ impl Draft {
                 return false;
             }
         }
-        for merge in &mut self.max_merges {
+        for merge in &mut self.merges {
             if let Some(effect) = newer.get(merge.table, &merge.key) {
                 merge.base = effect.value().map(<[u8]>::to_vec);
             }
@@ -141,12 +143,16 @@ impl Draft {
         Some(Arc::clone(last))
     }
 
-    /// Turns max merges into puts, and drops those that change nothing.
-    pub(super) fn resolve_max_merges(&mut self) {
-        for merge in self.max_merges.drain(..) {
+    /// Turns merges into puts, and drops those that change nothing.
+    pub(super) fn resolve_merges(&mut self) {
+        for merge in self.merges.drain(..) {
             let Some(effect) = self.writes.get_mut(merge.table, &merge.key) else {
                 continue;
             };
+            if let Some(delta) = merge.delta {
+                *effect =
+                    Effect::Put(super::counters::sum(merge.base.as_deref(), delta)[..].into());
+            }
             let Effect::MaxMerge(value) = effect else {
                 continue;
             };
@@ -257,15 +263,16 @@ mod tests {
     fn a_max_merge_resolves_against_the_newest_value() {
         let resolved = |base: Option<u8>, newer: Option<Effect>| {
             let mut draft = draft(writes(b"k", Effect::MaxMerge(vec![5].into())));
-            draft.max_merges.push(MaxMerge {
+            draft.merges.push(MergedKey {
                 table: TABLE,
                 key: Key::new(b"k"),
                 base: base.map(|byte| vec![byte]),
+                delta: None,
             });
             if let Some(effect) = newer {
                 assert!(draft.validate_against(&writes(b"k", effect)));
             }
-            draft.resolve_max_merges();
+            draft.resolve_merges();
             draft.writes.get(TABLE, b"k").cloned()
         };
         assert_eq!(resolved(None, None), Some(Effect::Put(vec![5].into())));

@@ -1,6 +1,7 @@
 //! Transactions with optimistic concurrency control: execution, validation and the commit pipeline.
 
 mod commit_queue;
+pub mod counters;
 mod draft;
 mod lease;
 mod pipeline;

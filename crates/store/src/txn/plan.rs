@@ -6,7 +6,7 @@
 
 use std::ops::Bound;
 
-use super::draft::{Append, MaxMerge, NUMBER_BYTES};
+use super::draft::{Append, MergedKey, NUMBER_BYTES};
 use super::{CatalogChange, Draft, ReadView, WriteKind};
 use crate::catalog::{Catalog, NEXT_TABLE_KEY};
 use crate::error::{Error, Result};
@@ -356,7 +356,8 @@ impl<'a> Plan<'a> {
     pub fn get_for_max_merge(&mut self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>> {
         let value = self.get(table, key)?;
         if self.draft.writes.get(table, key).is_none() {
-            self.draft.max_merges.push(MaxMerge {
+            self.draft.merges.push(MergedKey {
+                delta: None,
                 table,
                 key: Key::new(key),
                 base: value.clone(),
@@ -386,13 +387,38 @@ impl<'a> Plan<'a> {
         self.draft.writes.set(table, key, effect);
     }
 
+    /// Adds to a [row of counters](super::counters) without reading it, and returns its former values as this plan sees them.
+    /// It must be the plan's only write of that key.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Read::get`].
+    pub fn merge_sum(&mut self, table: TableId, key: &[u8], delta: [i64; 2]) -> Result<[u64; 2]> {
+        debug_assert!(self.draft.writes.get(table, key).is_none());
+        let base = self.get_below(table, key)?;
+        let before = super::counters::decode(base.as_deref());
+        self.put_slices(table, key, &super::counters::sum(base.as_deref(), delta));
+        self.draft.merges.push(MergedKey {
+            table,
+            key: Key::new(key),
+            base,
+            delta: Some(delta),
+        });
+        Ok(before)
+    }
+
     /// Reads the base value of a max merge, unless it is cached.
     fn find_base(&mut self, table: TableId, key: &[u8]) -> Result<()> {
-        let mut max_merges = self.draft.max_merges.iter();
-        if !max_merges.any(|merge| merge.table == table && *merge.key == *key) {
+        let mut merges = self.draft.merges.iter();
+        if !merges.any(|merge| merge.table == table && *merge.key == *key) {
             let base = self.get_below(table, key)?;
             let key = Key::new(key);
-            self.draft.max_merges.push(MaxMerge { table, key, base });
+            self.draft.merges.push(MergedKey {
+                table,
+                key,
+                base,
+                delta: None,
+            });
         }
         Ok(())
     }

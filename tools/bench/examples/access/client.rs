@@ -41,6 +41,15 @@ impl Client {
         Ok(body)
     }
 
+    /// Returns the bytes of a stream up to the end of its next event.
+    pub fn event_bytes(&mut self) -> Result<usize> {
+        let mut text = String::new();
+        while !(text.contains("\ndata:") && text.ends_with("\n\n")) {
+            crate::check(self.0.read_line(&mut text)? > 0, "a stream has ended")?;
+        }
+        Ok(text.len())
+    }
+
     /// Starts a live query, and counts its events.
     pub fn listen(port: u16, token: &str, target: &str) -> Result<Listener> {
         let mut client = Self::connect(

@@ -1,8 +1,10 @@
 //! The benchmark of access rules by HTTP: `docs/reference/benchmarks/access.md`. It needs Linux.
 //!
 //! The arguments are the number of rounds, the seconds of each measurement, and the number of other teams and of listeners.
+//! The argument `limits` measures the limits of end users instead.
 
 mod client;
+mod limits;
 mod server;
 
 use std::io::{BufRead, BufReader};
@@ -31,6 +33,11 @@ const LIST: &str = "docs/issues?where=team==0&order=-rank&limit=25";
 
 fn main() -> Result<()> {
     let argument = |index, default: &str| std::env::args().nth(index).unwrap_or(default.to_owned());
+    match &*argument(1, "") {
+        "limits" => return limits::run(),
+        "serve-limits" => return limits::serve(&argument(2, "")),
+        _ => {}
+    }
     let others = argument(3, "1000");
     if argument(1, "") == "serve" {
         return tokio::runtime::Runtime::new()?
@@ -50,10 +57,7 @@ fn main() -> Result<()> {
     let mut line = String::new();
     BufReader::new(bench.server.stdout.take().ok_or("no output")?).read_line(&mut line)?;
     let (port, tokens): (u16, Vec<String>) = serde_json::from_str(&line)?;
-    // The server prints its port just before it listens.
-    while Client::connect(port, "").is_err() && bench.server.try_wait()?.is_none() {
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    bench.wait_for(port)?;
     bench.run(port, &tokens)
 }
 
@@ -64,6 +68,14 @@ struct Bench {
 }
 
 impl Bench {
+    /// The server prints its port just before it listens.
+    fn wait_for(&mut self, port: u16) -> Result<()> {
+        while Client::connect(port, "").is_err() && self.server.try_wait()?.is_none() {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        Ok(())
+    }
+
     fn run(&self, port: u16, tokens: &[String]) -> Result<()> {
         let cookies = (0..USERS_PER_TEAM)
             .map(|user| log_in(port, user))

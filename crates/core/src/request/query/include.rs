@@ -36,11 +36,15 @@ pub struct Included {
     pub rows: Vec<Vec<usize>>,
     /// The documents, which rows may share.
     pub documents: Vec<OwnedDocument>,
+    /// The ids that were looked up, also in vain, if this process has done that.
+    #[serde(skip)]
+    pub looked_up: Option<Vec<DocumentId>>,
 }
 
 impl Included {
     /// Appends those of the next page.
     pub fn append(&mut self, mut next: Self) {
+        self.looked_up = None;
         for position in next.rows.iter_mut().flatten() {
             *position = position.saturating_add(self.documents.len());
         }

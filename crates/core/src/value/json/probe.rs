@@ -142,6 +142,14 @@ impl Error {
         }
     }
 
+    /// Returns the required field that an object lacks.
+    pub(super) fn missing(&self) -> Option<&'static str> {
+        match self.culprit.as_deref()? {
+            Culprit::MissingField(name) => Some(name),
+            Culprit::UnknownVariant(_) => None,
+        }
+    }
+
     pub(super) fn into_failure(self) -> Failure {
         Failure {
             reason: self.cause.to_string(),

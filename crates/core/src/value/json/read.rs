@@ -81,10 +81,21 @@ impl<'de> Reading<'de> {
 
     /// Adds the path to an error of the deserializer.
     pub fn explain(&self, error: &Error) -> crate::Error {
-        match format_path(&self.path.borrow()) {
-            path if path.is_empty() => super::invalid(error),
-            path => super::invalid_field(path, error),
+        let path = format_path(&self.path.borrow());
+        let mut explained = match &*path {
+            "" => super::invalid(error),
+            _ => super::invalid_field(path.clone(), error),
+        };
+        if let (crate::Error::InvalidJson { field, .. }, Some(name)) =
+            (&mut explained, error.missing())
+        {
+            *field = Some(if path.is_empty() {
+                name.to_owned()
+            } else {
+                format!("{path}.{name}")
+            });
         }
+        explained
     }
 
     /// Returns the paths of the ignored fields: all of the outermost level, and the first of the others.
@@ -116,6 +127,13 @@ fn is_decimal(id: TypeId) -> bool {
     .contains(&id);
     #[cfg(not(feature = "rust_decimal"))]
     false
+}
+
+/// Whether a text is an integer that JavaScript would round. An id has that form, and so may a reference to it.
+fn is_quoted_id(text: &str) -> bool {
+    text.trim_start_matches('-')
+        .parse()
+        .is_ok_and(|number: u128| number >= 1 << 53)
 }
 
 pub(super) fn format_path(path: &[Step<'_>]) -> String {
@@ -192,7 +210,7 @@ impl<'r, 'de> Reader<'r, 'de> {
         let node = self.node()?;
         let text = match &node {
             Node::Number(text) => text,
-            Node::Text(text) if self.is_key => text,
+            Node::Text(text) if self.is_key || is_quoted_id(text) => text,
             _ => return Ok(Err(node)),
         };
         let parsed = text.parse().ok().map(|value| (value, is_finite(text)));

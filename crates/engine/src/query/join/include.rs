@@ -93,7 +93,8 @@ impl IncludedPage<'_> {
     pub fn finish(self, rows: usize) -> Box<[Included]> {
         self.parts
             .into_iter()
-            .map(|(mut included, _)| {
+            .map(|(mut included, known)| {
+                included.looked_up = Some(known.into_keys().collect());
                 included.rows.truncate(rows);
                 included
             })

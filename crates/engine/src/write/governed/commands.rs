@@ -13,7 +13,9 @@ use bonsaidb_store::Plan;
 
 use super::Checks;
 use super::checks::{built, refused};
+use crate::write::charges::Payer;
 use crate::write::collection::CollectionPlanner;
+use crate::write::contents::LONG_BYTES;
 use crate::write::modify::Modifier;
 use crate::write::transaction::{Step, TransactionPlanner};
 use crate::{Error, Result};
@@ -55,23 +57,22 @@ impl TransactionPlanner<'_> {
                 .as_ref()
                 .map_or(0, |deferred| deferred.new_references.len()),
         );
-        if let Some(id) = operation.document_id()
-            && writes.is_expired(plan, id)?
-        {
-            self.free_ids(plan, slice::from_ref(operation))?;
-        }
+
+        self.free_ids(plan, slice::from_ref(operation))?;
         let writes = &mut self.collections[position as usize];
         if let Some(deferred) = &mut writes.deferred {
             deferred.record_command(&operation.command, self.changed + 1, true);
         }
         // This program's type has serialized it.
         let caller = writes.writer.replace(&collection.document_type);
+        let payer = std::mem::replace(&mut writes.payer, self.quota.map(Payer::Validator));
         let planned = match &operation.command {
             Command::Modify(modification) => Modifier::new(self.writer, collection, modification)
                 .and_then(|mut modifier| modifier.plan(self, plan, position)),
             command => self.plan_unprepared(plan, position, command, None),
         };
-        self.collections[position as usize].writer = caller;
+        let writes = &mut self.collections[position as usize];
+        (writes.writer, writes.payer) = (caller, payer);
         planned?;
         if let Some(deferred) = &mut self.collections[position as usize].deferred {
             deferred
@@ -94,9 +95,13 @@ impl TransactionPlanner<'_> {
         let Some(contents) = contents(command) else {
             return self.plan_command(plan, position, command, None, None);
         };
-        let natural_id = self.collections[position as usize]
-            .collection
-            .natural_id(None, contents);
+        let collection = self.collections[position as usize].collection;
+        // A validator may have copied a long text into the key of a view.
+        if revision.is_none() && contents.len() >= LONG_BYTES {
+            self.writer
+                .check_contents(&collection.name, id_of(command), contents)?;
+        }
+        let natural_id = collection.natural_id(None, contents);
         self.plan_command(
             plan,
             position,
@@ -104,6 +109,15 @@ impl TransactionPlanner<'_> {
             revision.or_else(|| Some(Revision::new(contents))),
             natural_id.as_deref(),
         )
+    }
+}
+
+const fn id_of(command: &Command) -> Option<&DocumentId> {
+    match command {
+        Command::Insert { id, .. } => id.as_ref(),
+        Command::Update { header, .. } => Some(&header.id),
+        Command::Overwrite { id, .. } | Command::Save { id, .. } => Some(id),
+        _ => None,
     }
 }
 

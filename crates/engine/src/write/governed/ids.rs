@@ -3,8 +3,8 @@
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Header};
 use bonsaidb_core::internal::catalog::rules::Rules;
-use bonsaidb_core::key::KeyEncoding;
 use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::serialization::Value;
 use bonsaidb_store::Plan;
 
 use super::checks::{Checks, built, refused};
@@ -14,8 +14,8 @@ use crate::tables::has_row;
 use crate::write::constraints::{Constraints, Link};
 use crate::{Result, user_code};
 
-/// The bound of a chosen `u64` id. It raises the counter of all scopes, whose ids must stay exact in JavaScript.
-const CHOSEN_ID_END: u64 = 1 << 52;
+/// The bound of a chosen integer id. It raises the counter of all scopes, whose ids must stay exact in JavaScript.
+const CHOSEN_ID_END: u128 = 1 << 52;
 
 impl Checks<'_> {
     /// Checks an id that the session has chosen.
@@ -52,13 +52,18 @@ impl Checks<'_> {
         }
         let is_user_id =
             self.rights.actor.creates_profile || rules.members.is_none() && is_id_scope;
-        let is_counted = !collection.generates_ids
-            && definition.natural_id.is_none()
-            && definition.layout == <u64 as KeyEncoding>::layout();
+        let is_counted = !collection.generates_ids && definition.natural_id.is_none();
+        let is_far = |value: Value| match value {
+            Value::Unsigned(number) => number >= CHOSEN_ID_END && !collection.ids.has_reached(id),
+            Value::Negative(number) => {
+                number.unsigned_abs() >= CHOSEN_ID_END && !collection.ids.has_reached(id)
+            }
+            _ => false,
+        };
         if is_counted
             && !is_user_id
-            && *id >= DocumentId::from_u64(CHOSEN_ID_END)
-            && !collection.ids.has_reached(id)
+            && definition.layout.decode(id).is_ok_and(is_far)
+            && collection.ids.is_sequential(id)
         {
             return Err(refused(
                 name,

@@ -58,6 +58,10 @@ impl Writer {
     /// Like [`submit`](Self::submit), under the rules and validators that apply to `actor`.
     pub fn submit_as(&self, actor: &Actor, submission: Submission<'_>) -> Result<Submitted> {
         let write = submission.write;
+        let submission = Submission {
+            quota: actor.quota.as_ref(),
+            ..submission
+        };
         actor.check_program(&self.context.schematic, &write.operations)?;
         let mut checks = Checks::new(self, actor);
         let is_ruled = |name: &&CollectionName| checks.rights.rules(name).is_some();

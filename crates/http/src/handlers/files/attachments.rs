@@ -47,16 +47,30 @@ pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response>
         .filter(|kind| !kind.is_empty())
         .unwrap_or_else(|| guess_type(name));
     let (attached, database) = (owner.attached.clone(), owner.unrestricted.clone());
-    let mut upload = attached.upload_async(name, media_type, &database).await?;
+    let paying = owner
+        .document
+        .database
+        .as_blocking()
+        .for_upload()
+        .into_async();
+    let mut upload = attached.upload_async(name, media_type, &paying).await?;
     let unfinished = upload.file().clone();
     let abort = Cleanup::new(async move { attached.delete_async(&unfinished, &database).await });
     while let Some(part) = parts.next().await? {
-        upload = upload.write_async(&part.bytes, &owner.unrestricted).await?;
+        upload = upload.write_async(&part.bytes, &paying).await?;
     }
     owner.authorize().await?;
     // A commit may succeed although the request is cancelled. An abort would then lose both the old file and the new one.
     abort.cancel();
-    let file = upload.finish_async(&owner.unrestricted).await?;
+    let unfinished = upload.file().clone();
+    let file = upload.finish_async(&paying).await;
+    if matches!(file, Err(Error::QuotaExceeded(_))) {
+        owner
+            .attached
+            .delete_async(&unfinished, &owner.unrestricted)
+            .await?;
+    }
+    let file = file?;
     Ok(Response::json(200, &describe(&file).json()?)?)
 }
 

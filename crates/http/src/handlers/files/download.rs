@@ -63,6 +63,13 @@ fn stream(status: u16, file: &Description, range: Range<u64>, contents: impl Rea
         None => (UNKNOWN_TYPE, "attachment"),
     };
     let name = utf8_percent_encode(file.name.rsplit('/').next().unwrap_or_default(), ENCODED);
+    // The player in a tab fetches the file again, with the cookie.
+    let policy = match media_type.split('/').next() {
+        Some("audio" | "video") => {
+            "sandbox allow-same-origin; default-src 'none'; media-src 'self'"
+        }
+        _ => "sandbox; default-src 'none'",
+    };
     let length = range.end - range.start;
     Response::with_type(
         status,
@@ -75,10 +82,7 @@ fn stream(status: u16, file: &Description, range: Range<u64>, contents: impl Rea
         "content-disposition",
         format!("{disposition}; filename*=UTF-8''{name}"),
     )
-    .with_header(
-        "content-security-policy",
-        "sandbox; default-src 'none'".to_owned(),
-    )
+    .with_header("content-security-policy", policy.to_owned())
 }
 
 /// Parses one range, which is empty if it cannot be satisfied. For any other header, the standard allows the whole file.

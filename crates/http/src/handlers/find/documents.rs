@@ -11,11 +11,12 @@ use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_local::AsyncDatabase;
 
 use super::field::{Field, write_object};
-use super::include::Includes;
+use super::include::{Includes, LookedUp};
 use super::{CollectionQuery, search};
 use crate::block_in_place::run_cpu_bound;
 use crate::handlers::lists::{self, Items, Limit, Pages, Rows};
 use crate::handlers::{Problem, Query, Request, Response, Result};
+use crate::live::Dependencies;
 use crate::message::LIVE;
 
 pub async fn respond(
@@ -61,6 +62,7 @@ pub async fn respond(
     warnings.extend(pages.peek().and_then(search::warning));
     let flags: Vec<_> = pages.peek().into_iter().flat_map(search::flags).collect();
     let documents = Documents {
+        looked_up: request.header(LIVE).map(|_| Vec::new()),
         source,
         fields,
         is_projected,
@@ -93,10 +95,23 @@ struct Documents {
     /// Whether the rows have the values of these, and no revisions. Only the database can compute some values.
     is_projected: bool,
     includes: Includes,
+    /// Set for a live query, as long as they are known.
+    looked_up: Option<LookedUp>,
 }
 
 impl Rows for Documents {
+    fn dependencies(&self) -> Option<Dependencies> {
+        self.includes.dependencies(
+            self.source.database.as_blocking().schematic(),
+            self.looked_up.as_ref()?,
+        )
+    }
+
     fn write(&mut self, page: &Page, items: &mut Items) -> Result<(), Error> {
+        self.looked_up = self
+            .looked_up
+            .take()
+            .and_then(|all| self.includes.record(all, page));
         if let Some(ids) = self.source.query.as_list() {
             return self.write_list(page, ids.order, items);
         }

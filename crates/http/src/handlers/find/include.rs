@@ -1,14 +1,20 @@
 //! The parameter `include`: the documents that the rows of a query refer to, or that refer to them, read in the same request.
 
+use std::collections::BTreeSet;
+
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSchema;
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::expr::syntax::{Filter, Joined, Literal, Segment, Test};
 use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::internal::request::query::include::{Include, Included};
+use bonsaidb_core::schema::Schematic;
 
 use super::CollectionQuery;
 use super::field::write_object;
 use crate::handlers::{Query, Result};
 use crate::joins::{Named, includes};
+use crate::live::Dependencies;
 use crate::lookup::Collection;
 
 /// The size limit of the targets of one field of one document. A list may name a large target many times.
@@ -16,6 +22,12 @@ const TARGETS_BYTES_MAX: usize = 32 << 20;
 
 /// The includes of a request, each with the collection of its documents.
 pub struct Includes(Vec<(Named, Collection)>);
+
+/// The most ids that a live query subscribes to. Beyond that, it watches the whole collections.
+const WATCHED_IDS_MAX: usize = 1_000;
+
+/// The ids that each include has looked up.
+pub type LookedUp = Vec<BTreeSet<DocumentId>>;
 
 impl Includes {
     pub fn take(source: &CollectionQuery, parameters: &mut Query) -> Result<Self> {
@@ -31,6 +43,47 @@ impl Includes {
 
     pub fn untyped(&self) -> Vec<Include> {
         self.0.iter().map(|(one, _)| one.include.clone()).collect()
+    }
+
+    /// Adds the lookups of a page. Returns `None` if they are unknown or too many.
+    pub fn record(&self, mut all: LookedUp, page: &Page) -> Option<LookedUp> {
+        all.resize_with(self.0.len(), BTreeSet::new);
+        for (ids, included) in all.iter_mut().zip(&page.included) {
+            ids.extend(included.looked_up.clone()?);
+        }
+        all.iter()
+            .all(|ids| ids.len() <= WATCHED_IDS_MAX)
+            .then_some(all)
+    }
+
+    /// Returns a filter for the documents that each include depends on, unless one has further joins.
+    pub fn dependencies(&self, schematic: &Schematic, all: &LookedUp) -> Option<Dependencies> {
+        let of = |(index, (Named { include, .. }, _)): (usize, &(Named, _))| {
+            let mut joins = 0;
+            include.visit_joins(&mut |_| joins += 1);
+            let path = match include {
+                _ if joins > 1 => return None,
+                Include::Targets(..) => vec![Segment::Id],
+                Include::Referrers(_, referrers) => {
+                    let column = schematic
+                        .evaluator(&referrers.collection)
+                        .ok()?
+                        .column(&referrers.field)
+                        .ok()?;
+                    (column.is_key() && !column.is_optional()).then(|| referrers.field.clone())?
+                }
+            };
+            let ids = all
+                .get(index)
+                .into_iter()
+                .flatten()
+                .map(|id| Literal::Key(id.to_vec().into()));
+            Some((
+                include.collection().clone(),
+                Filter::Field(path, Test::In(ids.collect())),
+            ))
+        };
+        self.0.iter().enumerate().map(of).collect()
     }
 
     /// Adds `included` to the item of a row.

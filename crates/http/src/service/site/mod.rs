@@ -16,7 +16,7 @@ use bonsaidb_local::internal::Limiter;
 use bonsaidb_server::internal::{Meter, Principal};
 use futures_util::{FutureExt, TryStreamExt};
 use http_body_util::BodyExt;
-use hyper::header::{self, HeaderMap, HeaderValue};
+use hyper::header::{self, HeaderValue};
 use hyper::{Method, Request, Response};
 use tokio::time::timeout;
 use tower_service::Service;
@@ -63,7 +63,8 @@ impl Http {
         host: &str,
         request: Request<RequestBody>,
     ) -> Response<HttpBody> {
-        let origin = origin(request.headers(), host, &self.settings.origins);
+        let origin =
+            Origin::of(request.headers(), host, &self.settings.origins).or_navigation(&request);
         let mut response = if is_preflight(&request) {
             origin.preflight()
         } else {
@@ -152,14 +153,6 @@ impl Site {
             }
             Err(_) => Err(api::timed_out()),
         }
-    }
-}
-
-/// Returns the origin of a request. A typed URL or a bookmark counts as the same origin, so that pages know their user.
-fn origin(headers: &HeaderMap, host: &str, allowed: &[String]) -> Origin {
-    match Origin::of(headers, host, allowed) {
-        Origin::None if headers.contains_key("sec-fetch-site") => Origin::Same,
-        origin => origin,
     }
 }
 

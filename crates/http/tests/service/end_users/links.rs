@@ -93,7 +93,6 @@ async fn an_unverified_address_gives_and_blocks_nothing() {
     let bait = site.mail().await;
     site.follow("verify", &bait, PASSWORD).await.expect(422);
     site.follow("reset", &bait, PASSWORD).await.expect(403);
-    site.forgot("ada@example.com").await;
     site.forgot("nobody@example.com").await;
 
     site.verified_user("ada").await; // Its mail is the next one.

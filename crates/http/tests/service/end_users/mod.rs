@@ -1,10 +1,19 @@
 //! Tests of end users, and their fixture: a server with profiles and an inbox.
 
+#[cfg(feature = "files")]
+mod blog;
+#[cfg(feature = "files")]
+mod cascades;
 #[cfg(feature = "cluster")]
 mod cluster;
 mod deletion;
 mod interruptions;
+#[cfg(feature = "files")]
+mod limits;
 mod links;
+#[cfg(feature = "files")]
+mod live;
+mod logins;
 mod sign_up;
 #[cfg(feature = "smtp")]
 mod smtp;
@@ -38,7 +47,7 @@ const NEW_PASSWORD: &str = "battery staple";
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
 #[collection(name = "profiles", validate = Self::validate)]
-#[access(scope = id, read = users, update = owner)]
+#[access(scope = id, read = owner, update = owner)]
 #[serde(default)]
 struct Profile {
     motto: String,

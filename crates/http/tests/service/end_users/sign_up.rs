@@ -34,7 +34,12 @@ async fn the_profile_is_validated_as_the_new_user_who_is_no_operator() {
         "email": "ada@example.com",
         "verified": false
     });
-    assert_eq!(site.get(&login, "login").await.expect(200), expected);
+    let mut whoami = site.get(&login, "login").await.expect(200);
+    assert_eq!(
+        whoami.as_object_mut().unwrap().remove("usage").unwrap()["documents"],
+        1
+    );
+    assert_eq!(whoami, expected);
 
     let ben = site.post("sign-up?cookie", new_user("ben")).await;
     assert!(

@@ -287,6 +287,7 @@ impl BackupWriter<'_> {
             types: self.types.get(info.types.as_str()).cloned(),
             types_position: None,
             steps: info.steps.clone(),
+            cascades: info.cascades.clone(),
             placement: source.placement.clone(),
             is_stale: info.is_stale,
             transaction,

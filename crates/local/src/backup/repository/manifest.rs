@@ -74,6 +74,9 @@ pub(super) struct StoredDatabase {
     /// The steps that the database has run.
     #[serde(default, skip_serializing_if = "StepRecords::is_empty")]
     pub steps: StepRecords,
+    /// The deleted documents whose cascades are unfinished.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cascades: Vec<bonsaidb_engine::cascades::Target>,
     /// The last included transaction.
     pub transaction: u64,
     /// The undo history, if the storage keeps one.

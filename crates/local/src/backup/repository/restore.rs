@@ -8,6 +8,7 @@ use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::error::display;
 use bonsaidb_core::schema::Schematic;
+use bonsaidb_engine::cascades;
 use bonsaidb_engine::catalog::step_records::{STEPS, StepRecords};
 use bonsaidb_engine::changeset::{KEYS, State, split_key};
 use bonsaidb_engine::kv::Entry;
@@ -265,13 +266,19 @@ fn fill(
         error => error,
     };
     let mut merged = MergeReader::new(archive, database, until).map_err(named)?;
-    let mut skipped = BTreeSet::new();
+    let (mut skipped, mut queued) = (BTreeSet::new(), database.cascades.clone());
     while let Some((key, state)) = merged.next().map_err(named)? {
         let Some((container, id)) = split_key(&key) else {
             continue;
         };
         if container == STEPS {
             writer.rewind_steps(steps_in(&state)?);
+            continue;
+        }
+        if container == cascades::CASCADES {
+            if matches!(state, State::Value(_)) {
+                queued.extend(cascades::target_of(id));
+            }
             continue;
         }
         // The schema may not have the collection any more.
@@ -310,6 +317,7 @@ fn fill(
             }
         }
     }
+    writer.add_cascades(&queued);
     Ok(())
 }
 

@@ -16,6 +16,7 @@ use bonsaidb_engine::catalog::stored_schema::StoredCollection;
 use bonsaidb_engine::documents::RecordedTypes;
 use bonsaidb_engine::tables::split_row_key;
 use bonsaidb_engine::write::{IdCounters, Restored, Submission};
+use bonsaidb_engine::{cascades, usage};
 
 use super::journal;
 use super::options::RestoreOptions;
@@ -160,6 +161,11 @@ impl<'a> RestoreWriter<'a> {
         );
     }
 
+    /// Adds the unfinished cascades, after all documents.
+    pub fn add_cascades(&mut self, targets: &[cascades::Target]) {
+        self.restored.cascades.extend_from_slice(targets);
+    }
+
     /// Sets the types that wrote the documents that follow, as JSON. If some documents are from an earlier time than that
     /// record, any of its types may have written them.
     pub fn set_types(&mut self, json: Option<&str>, has_earlier_documents: bool) {
@@ -208,13 +214,18 @@ impl<'a> RestoreWriter<'a> {
         collection: &CollectionName,
         id: DocumentId,
         revision: u32,
-        contents: Vec<u8>,
+        mut contents: Vec<u8>,
     ) -> Result<()> {
         if *collection == admin::Database::collection_name() {
             return Ok(()); // Creating the databases rebuilds the catalog.
         }
         if self.last_collection.as_ref() != Some(collection) {
             self.add_types(collection)?;
+        }
+        if let Some(payer) = usage::take_payer(&mut contents) {
+            self.restored
+                .payers
+                .insert(self.documents.operations.len(), payer);
         }
         let bytes = id.len() + contents.len();
         let insertion = Operation::insert(collection.clone(), Some(id), contents);
@@ -326,9 +337,14 @@ fn split(documents: Transaction, restored: Restored, shards: u16) -> Vec<(Transa
         },
     );
     let mut parts = vec![empty; shards.into()];
-    for (operation, revision) in documents.operations.into_iter().zip(restored.revisions) {
+    let operations = documents.operations.into_iter().zip(restored.revisions);
+    for (index, (operation, revision)) in operations.enumerate() {
+        let payer = restored.payers.get(&index);
         let number = operation.document_id().map_or(1, |id| id.shard(shards));
         let (documents, restored) = &mut parts[usize::from(number) - 1];
+        restored
+            .payers
+            .extend(payer.map(|payer| (documents.operations.len(), *payer)));
         documents.push(operation);
         restored.revisions.push(revision);
     }
@@ -346,6 +362,7 @@ impl Database {
         if documents.operations.is_empty()
             && keys.operations.is_empty()
             && restored.counters.is_empty()
+            && restored.cascades.is_empty()
             && restored.steps.is_none()
         {
             return Ok(());

@@ -14,9 +14,11 @@ use bonsaidb_core::limits::LIST_TRANSACTIONS_MAX_RESULTS;
 use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_engine::catalog::step_records::StepRecords;
 use bonsaidb_engine::changes::history;
+use bonsaidb_engine::documents::packed;
 use bonsaidb_engine::limits::PageCapacity;
 use bonsaidb_engine::tables::{META_TABLE, has_rows, replicated_table, stored_collections};
 use bonsaidb_engine::write::IdCounters;
+use bonsaidb_engine::{cascades, usage};
 use bonsaidb_store::{Read, Scope, Snapshot};
 
 use super::unknown_collections::UnknownCollections;
@@ -38,6 +40,7 @@ pub struct LocalSnapshot {
     pub(super) kv: KvSnapshot<Entry>,
     unknown: UnknownCollections,
     taken_at: Timestamp,
+    has_payers: bool,
     /// The metadata.
     pub info: SnapshotInfo,
     pub(super) database: Database,
@@ -81,6 +84,10 @@ impl LocalSnapshot {
             counters,
             types: recorded_types(snapshot)?,
             steps: StepRecords::read_for(snapshot, &engine.schematic)?,
+            cascades: match cascades::read(snapshot, None, usize::MAX) {
+                Err(error) if error.is_damaged_data() => Vec::new(),
+                read => read?,
+            },
             epoch: engine.transaction_log.epoch,
             transaction: snapshot.sequence().as_u64(),
             is_encrypted: engine.store.is_encrypted(),
@@ -93,6 +100,7 @@ impl LocalSnapshot {
             fence: bonsaidb_engine::write::Fence::token(snapshot),
         };
         Ok(Self {
+            has_payers: usage::has_payers(snapshot),
             kv,
             unknown,
             taken_at: Timestamp::now(),
@@ -125,8 +133,24 @@ impl LocalSnapshot {
             Ok(collection) => collection?,
         };
         let reader = &self.kv.snapshot;
-        let document = Documents { reader, collection }.get(&DocumentId::try_from(id)?)?;
+        let mut document = Documents { reader, collection }.get(&DocumentId::try_from(id)?)?;
+        self.add_payers(collection, document.as_mut_slice())?;
         Ok(document.as_ref().map(document_value))
+    }
+
+    fn add_payers(&self, collection: &Collection, documents: &mut [OwnedDocument]) -> Result<()> {
+        for OwnedDocument { header, contents } in documents {
+            let mut payer = None;
+            if self.has_payers {
+                self.kv
+                    .snapshot
+                    .visit_value(collection.documents, &header.id, &mut |row| {
+                        payer = packed::payer(row);
+                    })?;
+            }
+            usage::prepend_payer(payer, &mut contents.0);
+        }
+        Ok(())
     }
 }
 
@@ -144,7 +168,9 @@ impl SnapshotReader for LocalSnapshot {
         let mut list = List::new(Range::from(..), Sort::Ascending, None);
         loop {
             let mut capacity = PageCapacity::of(PAGE_BYTES);
-            visit(Documents { reader, collection }.list(&mut list, &mut capacity)?)?;
+            let mut page = Documents { reader, collection }.list(&mut list, &mut capacity)?;
+            self.add_payers(collection, &mut page.documents)?;
+            visit(page)?;
             if !capacity.is_full {
                 return Ok(());
             }

@@ -50,7 +50,7 @@ impl Pipeline {
         if change.is_some_and(|change| !Arc::ptr_eq(&change.before, &tail.catalog)) {
             return Ok(Admission::Conflict);
         }
-        draft.resolve_max_merges();
+        draft.resolve_merges();
         if draft.is_empty() {
             return Ok(Admission::Unchanged(tail));
         }

@@ -1,0 +1,111 @@
+//! The transactions that begin and continue a [deferred cascade](crate::cascades).
+
+use bonsaidb_core as core;
+use bonsaidb_core::document::{DocumentId, Header};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_store::Plan;
+
+use super::Writer;
+use super::constraints::Link;
+use super::integrity::WRITE_BYTES;
+use super::transaction::TransactionPlanner;
+use crate::changeset::key_of;
+use crate::redact::REDACTED;
+use crate::sync::WaitPolicy;
+use crate::tables::has_row;
+use crate::{Result, cascades};
+
+/// The small documents that the cascade of one transaction changes, before it defers the rest.
+const BATCH_DOCUMENTS: usize = 2_000;
+
+impl Writer {
+    /// Commits one batch of the cascades of queued targets.
+    pub(crate) fn continue_cascades(&self, targets: &[cascades::Target]) -> Result<()> {
+        let (mut writes, context) = (TransactionPlanner::new(self, None), &self.context);
+        let mut known = Vec::new();
+        for (name, id) in targets {
+            // A program without the collection leaves it to the next one.
+            if let Ok(position) = writes.position(context.schematic.new_name(name).unwrap_or(name))
+            {
+                known.push((position as usize, id, cascades::key(name, id)));
+            }
+        }
+        let pending = writes.submit(WaitPolicy::Block, |writes, plan| {
+            for (position, id, key) in &known {
+                let one = &mut writes.collections[*position];
+                if plan.get_guarded(context.meta, key)?.is_some() {
+                    plan.delete(context.meta, key.clone());
+                    one.record_in_history(&key_of(cascades::CASCADES, key));
+                    // A restore to an earlier time has the document again.
+                    if let Some(deferred) = &mut one.deferred
+                        && plan.get_guarded(one.collection.documents, id)?.is_none()
+                    {
+                        deferred.deleted.insert((*id).clone(), 0);
+                    }
+                }
+            }
+            writes.may_defer = true;
+            writes.apply_referential_actions(plan)?;
+            if writes.changed > 0 {
+                writes.finish(plan)?;
+            }
+            Ok(())
+        });
+        pending?.wait()
+    }
+}
+
+impl TransactionPlanner<'_> {
+    /// Calls `act` with each document that refers to a deleted one. Beyond the size of a batch, it may queue the target instead.
+    pub(super) fn each_referrer(
+        &mut self,
+        plan: &mut Plan<'_>,
+        link: &Link,
+        target: &DocumentId,
+        act: &dyn Fn(&mut Self, &mut Plan<'_>, &DocumentId) -> Result<()>,
+    ) -> Result<()> {
+        let context = &self.writer.context;
+        let bytes_max = if self.may_defer && link.is_deferrable {
+            (BATCH_DOCUMENTS * WRITE_BYTES).min(context.store.memory().bytes() / 2)
+        } else {
+            usize::MAX
+        };
+        let limit = self
+            .lookahead()
+            .min(bytes_max.saturating_sub(self.implied_bytes) / WRITE_BYTES + 2);
+        for id in link.referrers(plan, target, limit)? {
+            if self.implied_bytes >= bytes_max {
+                plan.put_slices(context.meta, &cascades::key(&link.key.target, target), &[]);
+                self.has_deferred = true;
+                break;
+            }
+            act(self, plan, &id)?;
+        }
+        Ok(())
+    }
+
+    /// Fails if a new document would inherit the references to a deleted one.
+    pub(super) fn check_not_queued(
+        &self,
+        plan: &Plan<'_>,
+        name: &CollectionName,
+        id: &DocumentId,
+    ) -> Result<()> {
+        let has_queue = self
+            .writer
+            .constraints
+            .get(name)
+            .is_some_and(|one| one.incoming.iter().any(|link| link.is_deferrable));
+        if has_queue
+            && self.restored.is_none()
+            && has_row(plan, self.writer.context.meta, &cascades::key(name, id))?
+        {
+            let header = Header {
+                id: id.clone(),
+                revision: REDACTED,
+            };
+            return Err(core::Error::DocumentConflict(name.clone(), Box::new(header)).into());
+        }
+        Ok(())
+    }
+}
