@@ -31,7 +31,7 @@ fn examples() -> Vec<Example> {
                 answers: None,
             }),
             // The tests of the guide run the tour and the program.
-            ("console" | "html" | "rust" | "ts", _) => {}
+            ("console" | "html" | "js" | "rust" | "ts", _) => {}
             (language, Some(example)) => {
                 example.answers = Some((language.to_owned(), text.to_owned()));
             }
