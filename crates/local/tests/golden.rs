@@ -363,7 +363,6 @@ fn make() -> Vec<u8> {
 }
 
 fn check_archive(packed: &[u8]) {
-    assert!(packed.len() < 400_000, "{} bytes", packed.len());
     let folder = tempfile::tempdir().unwrap();
     unpack(packed, folder.path());
     for state in ["closed", "crashed"] {
@@ -378,7 +377,10 @@ fn check_archive(packed: &[u8]) {
 
 #[test]
 fn stored_folders_open_with_their_data() {
-    check_archive(&golden("storages", make));
+    let packed = golden("storages", make);
+    // The size of a new archive varies, since it has a copy of an open storage.
+    assert!(packed.len() < 400_000, "{} bytes", packed.len());
+    check_archive(&packed);
 }
 
 #[test]
