@@ -157,7 +157,7 @@ def repository(folder, number=None):
             layout, value = database["collections"].get(container.decode()), next(versions)[1]
             if layout and value is not None:
                 value = Input(value)
-                require(database.get("has_revisions"), "unknown format")
+                require(database.get("has_headers") or database.get("has_revisions"), "unknown format")
                 value.varint()
                 contents = value.read()
                 if contents.startswith(bytes.fromhex("f71c9b52e40da638c17f65d3")):  # A payer follows.

@@ -60,6 +60,9 @@ pub(super) struct StoredDatabase {
     /// The runs, oldest first. Merging them gives the contents of the database.
     pub runs: Vec<Run>,
     /// Whether document values begin with their revision number, as a varint. Other backups are refused.
+    ///
+    /// A payer may follow. Previews that would take it for contents require the old name, and so refuse the backup.
+    #[serde(rename = "has_headers", alias = "has_revisions")]
     pub has_revisions: bool,
     /// Whether its file was encrypted.
     pub is_encrypted: bool,
