@@ -12,7 +12,7 @@ const END_OF_VALUE: u32 = u32::MAX - 1;
 const END_OF_FIELD: u32 = u32::MAX;
 /// A large partition is inverted in several passes, each with one occurrence for this many tokens. That saves memory.
 const PASS_DIVISOR: usize = 2;
-const PASS_OCCURRENCES_MIN: usize = 8_192;
+const PASS_OCCURRENCES_MIN: usize = if cfg!(test) { 8_192 } else { 1 << 20 };
 
 /// The text of a document.
 #[derive(Debug, Default)]
@@ -111,8 +111,12 @@ impl<'a> SegmentBuilder<'a> {
     }
 
     /// Returns the approximate peak of memory if the builder finishes now.
-    pub const fn bytes(&self) -> usize {
-        10 * self.tokens.len() + self.vocabulary.bytes + self.document_bytes
+    pub fn bytes(&self) -> usize {
+        let tokens = self.tokens.len();
+        10 * tokens
+            + 4 * tokens.min(PASS_OCCURRENCES_MIN)
+            + self.vocabulary.bytes
+            + self.document_bytes
     }
 
     /// Writes the segment.

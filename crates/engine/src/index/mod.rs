@@ -129,7 +129,7 @@ pub trait Index: Any + Send + Sync {
     fn follows_writes(&self) -> bool;
 
     /// Catches up for that purpose, with a backlog of so many `changes`. Returns false at once if the index needs a long build
-    /// instead: one that is out of proportion to these changes.
+    /// instead: one that is out of proportion to these changes. It also asks for other long work that way.
     fn follow(&self, context: &Context, changes: u64) -> Result<bool>;
 
     /// Returns whether the index reads the [rows that changes have replaced](crate::documents::replaced).

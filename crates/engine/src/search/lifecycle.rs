@@ -16,6 +16,9 @@ use crate::{Result, user_code};
 
 /// The backlog from which an index catches up without a search.
 const LONG_BACKLOG: u64 = 1_024;
+/// The words that a background round waits for, and the most documents. Each segment stems its own vocabulary, so small ones cost more.
+const ROUND_WORDS: u64 = 500_000;
+const ROUND_DOCUMENTS_MAX: u64 = 16_384;
 /// The number of changes that are retained for an index even in a small collection.
 const RETAINED_CHANGES_MIN: usize = 65_536;
 
@@ -26,6 +29,19 @@ impl SearchIndex {
             (None, Some(table)) => Manifest::read_progress(snapshot, table)?,
             (None, None) => Manifest::empty(snapshot.index()).progress,
         })
+    }
+
+    /// Whether the backlog fills a segment, judged by the length of the indexed documents.
+    fn is_round_due(&self, snapshot: &Snapshot) -> Result<bool> {
+        let (mut documents, mut words) = (0, 1_u64);
+        for segment in self.stored_segments() {
+            documents += u64::from(segment.info.documents);
+            words = words.saturating_add(segment.info.words);
+        }
+        let enough = (ROUND_WORDS.saturating_mul(documents) / words)
+            .min(documents)
+            .min(ROUND_DOCUMENTS_MAX);
+        Ok(self.backlog(snapshot, enough)? == enough)
     }
 
     /// Flushes the changes in memory, if there are any. The caller has a flight.
@@ -152,7 +168,10 @@ impl Index for SearchIndex {
         if !is_built && !fits_round(context, &self.name.collection, changes)? {
             return Ok(false);
         }
-        self.refresh(context).map(|_| true)
+        if changes == 0 || self.is_round_due(&context.store.snapshot()?)? {
+            self.refresh(context)?;
+        }
+        Ok(!self.is_fragmented(context))
     }
 
     fn trim(&self, context: &Context) -> Result<()> {

@@ -24,6 +24,8 @@ const SHORT_MERGE_BYTES: u64 = 4 << 20;
 const BACKOFF: Duration = Duration::from_secs(5 * 60);
 /// The number of small segments at which a search merges them itself. Programs that end at once never finish a background merge.
 const BACK_PRESSURE_SEGMENTS: usize = 24;
+/// The number at which they are merged although nobody searches. One wide merge rewrites less than several narrow ones.
+const FRAGMENTED_SEGMENTS: usize = 16;
 /// The memory budget for each document of the largest segment. A merge takes 8 bytes of it, and each prefix in a query 4.
 const BUDGET_PER_DOCUMENT: usize = 128;
 
@@ -98,6 +100,13 @@ impl SearchIndex {
         });
     }
 
+    /// Whether a load has left so many segments that the next search might have to merge them.
+    pub(super) fn is_fragmented(&self, context: &Context) -> bool {
+        self.merges.is_idle()
+            && self.stored_segments().len() >= FRAGMENTED_SEGMENTS
+            && self.is_merge_due(context)
+    }
+
     pub(super) fn is_merge_due(&self, context: &Context) -> bool {
         !self
             .choose(context, choose_merge, &self.merges.busy.lock())
@@ -165,7 +174,7 @@ impl SearchIndex {
         Ok(())
     }
 
-    fn stored_segments(&self) -> Vec<Segment> {
+    pub(super) fn stored_segments(&self) -> Vec<Segment> {
         self.state()
             .map_or_else(Vec::new, |state| state.stored.segments.clone())
     }

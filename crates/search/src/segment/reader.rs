@@ -24,7 +24,8 @@ pub struct SegmentInfo {
     pub(crate) unreadable: u32,
     /// The number of partitions of readable documents.
     pub(crate) partitions: u32,
-    pub(crate) words: u64,
+    /// The number of their words.
+    pub words: u64,
     /// The size of a stored length.
     pub(crate) length_bytes: u8,
     /// The greatest id. New documents mostly have greater ones, and then need no lookup.

@@ -80,6 +80,11 @@ impl Analyzer {
     /// Returns what the index has at a position that [`split`](Self::split) found, each with the bytes of `raw` that it covers.
     /// The first is the word as it is written. Their stems differ.
     pub fn words(&self, raw: &str) -> Vec<(Word, usize)> {
+        if raw.bytes().all(|byte| byte.is_ascii_alphabetic())
+            && let (word, None) = self.readings(raw)
+        {
+            return vec![(word, raw.len())];
+        }
         let (mut all, mut part_stems) = (Vec::with_capacity(1), Vec::new());
         let mut add = |word: Word, bytes| {
             if all
