@@ -32,7 +32,7 @@ macro_rules! arguments {
                 $crate::arguments::read(
                     $attribute,
                     attributes,
-                    &mut [$((stringify!($name), &mut arguments.$name)),*],
+                    &mut [$((stringify!($name).trim_start_matches("r#"), &mut arguments.$name)),*],
                 )?;
                 Ok(arguments)
             }

@@ -1,7 +1,7 @@
 //! The startup checks for parts of an application that its users could never reach.
 
 use axum::Router;
-use bonsaidb_core::internal::catalog::rules::Grant;
+use bonsaidb_core::internal::catalog::rules::{Grant, Group};
 use bonsaidb_core::internal::expr::syntax::DisplayPath;
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_core::{Error, Result};
@@ -43,9 +43,9 @@ fn warning(schematic: &Schematic, name: &CollectionName) -> Option<String> {
     };
     let scope = rules.scope.as_ref()?.column.path();
     let within = schematic.search_definition(name)?.within.as_deref();
-    let reads_all = |grant: &Grant| matches!(grant, Grant::Anyone | Grant::Users);
+    let reads_all = |grant: &Grant| matches!(grant.group, Group::Anyone | Group::Users);
     let is_scoped = !rules.read.is_empty() && !rules.read.iter().any(reads_all);
-    (is_scoped && within != Some(scope)).then(|| {
+    (is_scoped && rules.is_read_by_scope() && within != Some(scope)).then(|| {
         let scope = DisplayPath(scope);
         format!("users cannot search `{name}`: add `within = {scope}` to `#[search(..)]`")
     })

@@ -81,7 +81,7 @@ impl Leadership {
             tokio::task::spawn_blocking(move || database.into_blocking().fenced(self.token))
                 .await??
                 .into_async();
-        Ok(database)
+        Ok(database.as_blocking().with_validators().into_async())
     }
 }
 

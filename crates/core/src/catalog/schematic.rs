@@ -63,6 +63,8 @@ impl Schematic {
         #[cfg(feature = "access")]
         super::rules::check(&schematic)?;
         #[cfg(feature = "access")]
+        super::rules::partition_searches(&mut schematic)?;
+        #[cfg(feature = "access")]
         super::attachments::protect(&mut schematic);
         for position in 0..schematic.foreign_keys.len() {
             schematic.share_index(position);

@@ -4,7 +4,7 @@
 use crate::catalog::implicit_index::ImplicitIndex;
 use crate::catalog::index::{Entries, IndexColumn, IndexDefinition, IndexReduction, ReductionKind};
 use crate::catalog::reference_field::encode;
-use crate::catalog::rules::{Grant, MembershipDefinition, Rules, ScopeField};
+use crate::catalog::rules::{Group, MembershipDefinition, Rules, ScopeField};
 use crate::expr::evaluate::Column;
 use crate::expr::syntax::Segment;
 use crate::typed::access::Membership;
@@ -43,8 +43,8 @@ pub fn members<M: Membership>() -> CollectionName {
 }
 
 #[allow(clippy::needless_pass_by_value)] // a type error then names the role's type
-pub fn role<M: HasRoles>(role: M::Role) -> Result<Grant> {
-    encode(&role).map(Grant::Role)
+pub fn role<M: HasRoles>(role: M::Role) -> Result<Group> {
+    encode(&role).map(Group::Role)
 }
 
 /// A collection that is being defined. Fields are given by their Rust names.
@@ -73,6 +73,9 @@ impl Declaration<'_> {
         fields: &[&str],
         read: ReadKey<K>,
     ) -> Result<()> {
+        if scope.column.is_optional() {
+            return Err(self.invalid(fields[1], "is optional: remove the `Option`"));
+        }
         let index = self.add_index("_members", fields, read)?;
         let policy = self
             .schema
@@ -95,9 +98,13 @@ impl Declaration<'_> {
             .schema
             .evaluator(&self.collection)?
             .column(&[Segment::Id])?;
+        if column.is_optional() {
+            return Err(self.invalid("id", "is optional: remove the `Option`"));
+        }
         Ok(ScopeField {
-            column: self.required("id", column)?,
+            column,
             index: None,
+            target: None,
         })
     }
 
@@ -107,7 +114,11 @@ impl Declaration<'_> {
         field: &str,
         read: ReadKey<K>,
     ) -> Result<ScopeField> {
-        let column = self.required(field, self.column(field)?)?;
+        let column = self.column(field)?;
+        let mut foreign_keys = self.schema.foreign_keys().iter();
+        let foreign_key =
+            foreign_keys.find(|key| key.index.collection == self.collection && key.field == field);
+        let target = foreign_key.map(|key| key.target.clone());
         if self
             .schema
             .evaluator(&self.collection)?
@@ -115,14 +126,12 @@ impl Declaration<'_> {
             .as_deref()
             == Some(column.path())
         {
-            return self.id_scope();
+            return Ok(ScopeField {
+                target,
+                ..self.id_scope()?
+            });
         }
-        let mut foreign_keys = self.schema.foreign_keys().iter();
-        let foreign_key = foreign_keys.find(|key| {
-            key.index.collection == self.collection
-                && key.field == field
-                && key.id_layout == K::layout()
-        });
+        let foreign_key = foreign_key.filter(|key| key.id_layout == K::layout());
         let of_rules = self
             .schema
             .rules(&self.collection)
@@ -136,7 +145,35 @@ impl Declaration<'_> {
         Ok(ScopeField {
             column,
             index: Some(index),
+            target,
         })
+    }
+
+    /// Binds the condition that a field has a value.
+    #[allow(clippy::needless_pass_by_value)] // a type error then names the field's type
+    pub fn condition<K: for<'k> Key<'k>>(
+        &self,
+        field: &str,
+        value: K,
+    ) -> Result<(Column, Vec<u8>)> {
+        Ok((self.column(field)?, encode(&value)?))
+    }
+
+    /// Returns the index of the fields that decide a grant of `read`, and adds it if it is new.
+    pub fn read_index<K: for<'k> Key<'k> + 'static>(
+        &mut self,
+        name: &'static str,
+        fields: &[&str],
+        read: ReadKey<K>,
+    ) -> Result<ViewName> {
+        let known = ViewName {
+            collection: self.collection.clone(),
+            name: Name::new(name),
+        };
+        if self.schema.view_by_name(&known).is_ok() {
+            return Ok(known);
+        }
+        self.add_index(name, fields, read)
     }
 
     fn column(&self, field: &str) -> Result<Column> {
@@ -152,16 +189,6 @@ impl Declaration<'_> {
                  serialization is derived",
             )
         })
-    }
-
-    fn required(&self, field: &str, column: Column) -> Result<Column> {
-        if column.is_optional() {
-            return Err(self.invalid(
-                field,
-                "is optional, and each document needs a scope: remove the `Option`",
-            ));
-        }
-        Ok(column)
     }
 
     fn add_index<K: for<'k> Key<'k> + 'static>(

@@ -4,7 +4,7 @@ use bonsaidb_core::access;
 use bonsaidb_core::access::{Audience, Write};
 use bonsaidb_core::connection::Session;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId};
-use bonsaidb_core::internal::catalog::rules::Grant;
+use bonsaidb_core::internal::catalog::rules::{Grant, Group};
 use bonsaidb_core::internal::expr::syntax::Segment;
 use bonsaidb_core::key::{Key, KeyEncoding};
 use bonsaidb_core::permissions::bonsai::{
@@ -96,16 +96,23 @@ fn grants_default_to_write_and_then_to_nobody() {
     let schematic = Teams::schematic().unwrap().without_views();
     let [teams, members] = [Team::collection_name(), Member::collection_name()]
         .map(|name| schematic.rules(&name).unwrap());
-    assert!(matches!(teams.create[..], [Grant::Users]));
+    assert!(matches!(
+        teams.create[..],
+        [Grant {
+            group: Group::Users,
+            ..
+        }]
+    ));
     assert!(matches!(
         &teams.delete[..],
-        [Grant::Role(role)] if *role == *Role::Owner.as_ord_bytes().unwrap()
+        [Grant { group: Group::Role(role), .. }]
+            if *role == *Role::Owner.as_ord_bytes().unwrap()
     ));
     assert_eq!(teams.scope.as_ref().unwrap().column.path(), [Segment::Id]);
     assert!(members.update.is_empty());
     assert!(matches!(
         &members.delete[..],
-        [Grant::Role(_), Grant::User(user)] if user.path() == ["user".into()]
+        [_, grant] if grant.user().unwrap().path() == ["user".into()]
     ));
     assert!(
         schematic
@@ -198,7 +205,14 @@ fn a_scope_must_fit_its_members() {
         define!(#[access(scope = a)] { a: u32 }),
         "not the id of a user",
     );
-    refused(define!(#[access(scope = a)] { a: Optional }), "is optional");
+    refused(
+        define!(#[membership(a, b)] { a: u64, b: Optional }),
+        "is optional",
+    );
+    refused(
+        define!(#[access(read = parent(a))] { a: u64 }),
+        "no foreign key",
+    );
 }
 
 #[test]

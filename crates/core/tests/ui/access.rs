@@ -31,13 +31,13 @@ collections! {
 
     #[access(scope = taem)] Misspelt;
     #[access(scope = cache)] Skipped;
-    #[access(scope = parent)] Optional;
+    #[access(scope = user, read = parent(parent))] ScopeAndParent;
     #[access(scope = opaque)] NoKey;
     #[access(scope = id)] Ambiguous;
     #[access(list = users)] UnknownOperation;
     #[access(read = everyone)] UnknownGrant;
     #[access(read = users || anyone)] OtherOperator;
-    #[access(read = user(user))] ReadByField;
+    #[access(read = anyone.when(user > 1))] OtherCondition;
     #[access(delete = user(team))] NoUser;
     #[access(read = owner)] OwnerWithoutScope;
     #[access(scope = team, read = member)] WithoutMembers;

@@ -11,7 +11,7 @@ use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Segment
 use bonsaidb_core::internal::request::change::{Change, ChangeRequest, Matching, Subject};
 use bonsaidb_core::internal::request::page::{Binding, Page, Selection};
 use bonsaidb_core::internal::request::query::ViewQuery;
-use bonsaidb_core::internal::request::query::{Query, Yields};
+use bonsaidb_core::internal::request::query::{FieldKeys, Query, Scopes, Yields};
 use bonsaidb_core::internal::request::{Request, Response};
 use bonsaidb_core::permissions::bonsai::DocumentAction;
 use bonsaidb_core::schema::CollectionName;
@@ -20,7 +20,7 @@ use bonsaidb_store::Snapshot;
 use super::{Access, Policy};
 use crate::changes::Topic;
 use crate::limits::{Budget, PageCapacity};
-use crate::query::scope::{confine, unknown_scope};
+use crate::query::scope::{Reach, confine, unknown_scope};
 use crate::rules::{Actor, Rights, confine_view_query};
 use crate::{Cursor, Error, Result};
 
@@ -90,7 +90,7 @@ impl<'a> Restricted<'a> {
         let ruled = self.rights.check_read(collection, DocumentAction::Get)?;
         let snapshot = self.access.engine.store.snapshot()?;
         let found = self.access.get_at(&snapshot, collection, id)?;
-        if let (Some((rules, _)), Some(document)) = (ruled, &found)
+        if let (Some(rules), Some(document)) = (ruled, &found)
             && !self.rights.allows(
                 &snapshot,
                 (collection, rules),
@@ -182,7 +182,7 @@ impl<'a> Restricted<'a> {
         Ok(change)
     }
 
-    /// Subscribes to the matching documents in the user's scopes, and to the user's memberships.
+    /// Subscribes to the matching documents in the user's scopes, to their parents, and to the user's memberships.
     fn watch(&self, request: &Matching, topic: Topic) -> Result<u64> {
         let engine = self.access.engine;
         let poll = |collection: &CollectionName, scope: Filter, filter| {
@@ -194,9 +194,33 @@ impl<'a> Restricted<'a> {
             engine.live.poll(&engine.newest(), &part, topic, &scope)
         };
         let mut version = 0;
-        if let Some((rules, user)) = self
+        let rules = self
             .rights
-            .check_read(&request.collection, DocumentAction::List)?
+            .check_read(&request.collection, DocumentAction::List)?;
+        if let Some((_, parent)) = rules.and_then(|rules| rules.parent())
+            && self.rights.check_read(parent, DocumentAction::List).is_ok()
+        {
+            let named = self.rights.named_parents(
+                &engine.store.snapshot()?,
+                &request.collection,
+                &request.filter,
+            )?;
+            // A list that names a hidden document has no parent yet.
+            let filter = named
+                .filter(|ids| !ids.is_empty())
+                .map_or(Filter::TRUE, |ids| {
+                    FieldKeys::new([Segment::Id], ids).filter()
+                });
+            version = self.watch(
+                &Matching {
+                    collection: parent.clone(),
+                    filter,
+                    ..*request
+                },
+                topic,
+            )?;
+        }
+        if let Some((rules, user)) = rules.zip(self.rights.actor.user())
             && let Some(members) = &rules.members
             && let Some(definition) = engine.schematic.membership(members)
         {
@@ -210,11 +234,19 @@ impl<'a> Restricted<'a> {
                 Filter::TRUE,
             )?;
         }
-        let scopes = self
+        let query = Query::new(request.collection.clone()).and(request.filter.clone());
+        let (scope, filter) = match self
             .rights
-            .scopes(&engine.store.snapshot()?, &request.collection)?;
-        let scope = scopes.map_or(Filter::TRUE, |scopes| scopes.filter());
-        Ok(version.wrapping_add(poll(&request.collection, scope, request.filter.clone())?))
+            .scopes(&engine.store.snapshot()?, Reach::Query(&query))
+        {
+            // With too many parents, any change wakes the query. The filter would test hidden documents.
+            Err(Error::Core(core::Error::LimitExceeded(_))) => (Filter::TRUE, Filter::TRUE),
+            scopes => (
+                scopes?.map_or(Filter::TRUE, |scopes| scopes.filter()),
+                query.filter,
+            ),
+        };
+        Ok(version.wrapping_add(poll(&request.collection, scope, filter)?))
     }
 
     fn view<T>(&self, query: &ViewQuery, read: &dyn Fn(ViewQuery) -> Result<T>) -> Result<T> {
@@ -264,19 +296,36 @@ impl<'a> Restricted<'a> {
         let store = &self.access.engine.store;
         let confined = |snapshot: &Snapshot| {
             let mut query = query.clone();
-            confine(&mut query, yields, &|name| {
-                self.rights.scopes(snapshot, name)
+            confine(&mut query, yields, &|reach| {
+                self.rights.scopes(snapshot, reach)
             })
             .map(|()| query)
         };
-        let scopes_of = |query: &Query| (query.scopes.clone(), query.joined_scopes.clone());
-        for _ in 0..Actor::READ_ATTEMPTS_MAX {
+        let scopes_of = |query: &Query| {
+            let joined = query.joined_scopes.iter().map(|(_, scopes)| scopes);
+            query
+                .scopes
+                .iter()
+                .chain(joined)
+                .cloned()
+                .collect::<Vec<_>>()
+        };
+        for attempt in 0..Actor::READ_ATTEMPTS_MAX {
             let before = store.snapshot()?;
             let (query, sequence) = (confined(&before)?, before.sequence());
             drop(before);
             let (scopes, result) = (scopes_of(&query), read(query));
             let after = store.snapshot()?;
-            if after.sequence() == sequence || scopes_of(&confined(&after)?) == scopes {
+            // Other users publish parents all the time, so a later attempt need not have the newest.
+            let holds = |now: Vec<Box<Scopes>>| {
+                now == scopes
+                    || (attempt > 1
+                        && scopes
+                            .iter()
+                            .zip(&now)
+                            .all(|(then, now)| then.are_within(now)))
+            };
+            if after.sequence() == sequence || holds(scopes_of(&confined(&after)?)) {
                 return result.map_err(|error| self.rights.redact(&after, error));
             }
             self.rights.reset();

@@ -107,8 +107,13 @@ pub(super) struct RunOrder {
 }
 
 impl AccessPath {
-    /// Returns `None` if the index may lack matching documents, or does not begin with the scope of the query.
-    pub fn new(bound: &BoundQuery, all: &[&Predicate], index: &IndexInfo<'_>) -> Option<Self> {
+    /// Returns `None` if the index may lack matching documents, or if its ranges may have hidden ones: those that fail one of the first
+    /// `required` conjuncts.
+    pub fn new(
+        bound: &BoundQuery,
+        (all, required): (&[&Predicate], usize),
+        index: &IndexInfo<'_>,
+    ) -> Option<Self> {
         let mut path = Self {
             index: index.number,
             definition: Arc::clone(index.definition),
@@ -133,17 +138,19 @@ impl AccessPath {
             path.bounded = implied.fold(0, |set, (position, _)| set | bit(position));
         }
         let columns = &index.definition.columns;
+        let (scope, of_scope) = (all.get(..required)?, bit(required).wrapping_sub(1));
         for (slot, column) in columns.iter().enumerate() {
             let is_each = column.entries == Entries::EachElement;
-            let is_scope = slot == 0 && bound.is_scoped();
-            let usable = if is_scope { all.get(..1)? } else { all };
-            let test = best_test(usable, &|test| {
+            let is_scope = slot == 0 && required > 0 && path.bounded & of_scope == 0;
+            let fits = |test: &RangeTest| {
                 test.is_each() == is_each
                     && match index.number {
                         Some(_) => has_field(column, test.path()),
                         None => bound.is_id(test.path()),
                     }
-            });
+            };
+            let test =
+                best_test(scope, &fits).or_else(|| best_test(all, &fits).filter(|_| !is_scope));
             match (column.entries, test) {
                 (_, None)
                     if column.lower && !is_scope && path.restrict_folded(slot, column, all) => {}
@@ -156,11 +163,13 @@ impl AccessPath {
             }
         }
         let is_on_id = |test: &RangeTest| !test.is_each() && bound.is_id(test.path());
-        if let Some((conjunct, ranges)) = best_test(all, &is_on_id)
+        if let Some((conjunct, ranges)) =
+            best_test(scope, &is_on_id).or_else(|| best_test(all, &is_on_id))
             && path.bounded & conjunct == 0
         {
             path.restrict_ids(bound, conjunct, ranges);
         }
+        (path.bounded & of_scope == of_scope).then_some(())?;
         path.covered |= path.bounded;
         path.order = path.run_order(bound);
         Some(path)

@@ -3,7 +3,7 @@
 use std::slice;
 
 use bonsaidb_core::internal::expr::evaluate::{Column, Evaluator, GroupBinder, Predicate};
-use bonsaidb_core::internal::expr::syntax::{Filter, Order, Path, Segment};
+use bonsaidb_core::internal::expr::syntax::{Order, Path, Segment};
 use bonsaidb_core::internal::request::page::{Binding, Token};
 use bonsaidb_core::internal::request::query::{Aggregate, Aggregation, Query};
 use bonsaidb_core::limits::QUERY_COLUMNS_MAX;
@@ -51,10 +51,7 @@ impl BoundQuery {
         let evaluator = schematic.evaluator(&query.collection)?;
         let predicate = match &query.scopes {
             None => evaluator.predicate(&query.filter)?,
-            Some(scopes) => {
-                query.filter.check()?;
-                evaluator.predicate(&Filter::And(vec![scopes.filter(), query.filter.clone()]))?
-            }
+            Some(scopes) => super::scope::bind(&evaluator, scopes, &query.filter)?,
         };
         let mut bound = Self {
             predicate,
@@ -143,6 +140,14 @@ impl BoundQuery {
     /// Returns the condition on the scope, which is the first conjunct. Binding has intersected it with the filter's own.
     pub fn scope(&self) -> Option<&Predicate> {
         self.conjuncts().first().filter(|_| self.is_scoped())
+    }
+
+    /// Returns the branches of that condition, unless it tests one field.
+    pub fn branches(&self) -> Option<&[Predicate]> {
+        match self.scope()? {
+            Predicate::Or(branches) => Some(branches),
+            _ => None,
+        }
     }
 
     /// Returns the conditions that must all hold.

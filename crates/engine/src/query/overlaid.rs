@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator};
-use bonsaidb_core::internal::request::query::{Group, Partial, Scopes};
+use bonsaidb_core::internal::request::query::{Group, Partial, Query};
 use bonsaidb_core::serialization;
 
 use super::delta::{Base, Candidate, Delta, each};
@@ -52,8 +52,8 @@ impl Prepared {
         self.bound.query.scan_budget.is_some()
     }
 
-    pub(crate) fn scopes(&self) -> Option<&Scopes> {
-        self.bound.query.scopes.as_deref()
+    pub(crate) const fn query(&self) -> &Query {
+        &self.bound.query
     }
 
     /// Returns about the memory of its expressions. That takes a pass over them.

@@ -70,7 +70,11 @@ pub(super) fn candidates(bound: &BoundQuery, indexes: &[IndexInfo<'_>]) -> Vec<P
         indexes,
         branches_left: BRANCHES_MAX,
         repeated_left: REPEATED_BYTES_MAX,
+        required: bound.is_scoped().into(),
     };
+    if let Some(branches) = bound.branches() {
+        return Vec::from_iter(planner.union_of_grants(branches));
+    }
     planner.plans(&bound.conjuncts().iter().collect::<Vec<_>>(), 0)
 }
 
@@ -79,6 +83,8 @@ struct Planner<'a> {
     indexes: &'a [IndexInfo<'a>],
     branches_left: usize,
     repeated_left: usize,
+    /// The number of leading conjuncts that come from access rules.
+    required: usize,
 }
 
 impl Planner<'_> {
@@ -88,7 +94,7 @@ impl Planner<'_> {
         for path in self
             .indexes
             .iter()
-            .filter_map(|index| AccessPath::new(bound, all, index))
+            .filter_map(|index| AccessPath::new(bound, (all, self.required), index))
         {
             let reduce = (first == 0)
                 .then(|| ReducePlan::new(bound, &path))
@@ -108,6 +114,27 @@ impl Planner<'_> {
             }
         }
         plans
+    }
+
+    /// Returns the union of the best plan for each branch of the scopes, whose conjuncts take the place of the query's first.
+    fn union_of_grants(&mut self, branches: &[Predicate]) -> Option<Plan> {
+        let filter = &self.bound.conjuncts()[1..];
+        let of_query = bit(filter.len() + 1).wrapping_sub(1);
+        let (mut paths, mut bounded, mut covered) = (Vec::new(), of_query, of_query);
+        for branch in branches {
+            self.required = conjuncts(branch).len();
+            let all = conjuncts(branch).iter().chain(filter).collect::<Vec<_>>();
+            let best = self
+                .plans(&all, self.required)
+                .into_iter()
+                .max_by_key(Plan::rank)?;
+            let implied = (1..).zip(filter).filter(|(_, one)| branch.implies(one));
+            let implied = implied.fold(bit(0), |set, (position, _)| set | bit(position));
+            bounded &= best.bounded >> self.required << 1 | implied;
+            covered &= best.covered >> self.required << 1 | implied;
+            paths.extend(best.paths);
+        }
+        Some(Plan::new(self.bound, bounded, covered, paths))
     }
 
     /// Returns the union of the best plan for each branch, if an index narrows every branch.
@@ -169,7 +196,7 @@ impl Plan {
             .query
             .scopes
             .as_ref()
-            .map_or(0, |scopes| scopes.keys.len());
+            .map_or(0, |scopes| scopes.keys().count());
         let can_merge =
             paths.iter().map(AccessPath::runs).sum::<usize>() <= MERGED_RUNS_MAX + scopes;
         let strategy = match &paths[..] {

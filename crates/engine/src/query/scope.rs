@@ -1,12 +1,14 @@
 //! The test of a document against the scopes that access rules allow. A query needs it only where no index entry tells the scope.
 
+use std::collections::BTreeMap;
+
 use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator, Predicate};
-use bonsaidb_core::internal::expr::syntax::{Joined, Segment};
-use bonsaidb_core::internal::request::query::{Query, Scopes, Yields};
+use bonsaidb_core::internal::expr::syntax::{Filter, Join, Joined, Path};
+use bonsaidb_core::internal::request::query::{JoinedScopes, Query, Scopes, Yields};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{Read, Snapshot};
 
-use super::bind::BoundQuery;
+use super::bind::{BoundQuery, conjuncts};
 use super::rows::Stored;
 use crate::documents::{Collection, packed};
 use crate::{Error, Result, user_code};
@@ -61,27 +63,106 @@ impl ScopeTest<'_> {
     }
 }
 
-/// Gives a query the scopes of its collection, and of those that it joins. All documents of one that the rules deny are hidden.
+/// The way in which a request reaches the documents of a collection.
+#[derive(Clone, Copy)]
+#[cfg_attr(not(feature = "access"), allow(dead_code))]
+pub(crate) enum Reach<'a> {
+    Query(&'a Query),
+    /// By their ids, and as the referrers by these fields.
+    Joined(&'a CollectionName, &'a [&'a Path]),
+}
+
+impl<'a> Reach<'a> {
+    pub const fn collection(self) -> &'a CollectionName {
+        match self {
+            Self::Query(query) => &query.collection,
+            Self::Joined(name, _) => name,
+        }
+    }
+}
+
+/// Gives a query the scopes of its collection, of those that it joins, and of their parents. All documents of one that the rules deny
+/// are hidden.
 pub(crate) fn confine(
     query: &mut Query,
     yields: Yields<'_>,
-    scopes: &dyn Fn(&CollectionName) -> Result<Option<Box<Scopes>>>,
+    scopes: &dyn Fn(Reach<'_>) -> Result<Option<Box<Scopes>>>,
 ) -> Result<()> {
-    query.scopes = scopes(&query.collection)?;
-    query.joined_scopes.clear();
-    for relation in (&*query, &yields).relations() {
-        let found = match scopes(&relation.collection) {
-            Err(Error::Core(bonsaidb_core::Error::PermissionDenied(_))) => Some(Box::new(Scopes {
-                path: vec![Segment::Id],
-                keys: Vec::new(),
-            })),
+    query.scopes = scopes(Reach::Query(query))?;
+    let (parts, mut pending) = ((&*query, &yields), BTreeMap::<_, Vec<_>>::new());
+    parts.visit_joins(&mut |join| {
+        let fields = pending.entry(join.collection().clone()).or_default();
+        if let Join::Referrers(referrers, _) = join {
+            fields.push(&referrers.field);
+        }
+    });
+    let mut joined = JoinedScopes::new();
+    while let Some((name, fields)) = pending.pop_first() {
+        let found = match scopes(Reach::Joined(&name, &fields)) {
+            Err(Error::Core(bonsaidb_core::Error::PermissionDenied(_))) => Some(Box::default()),
             found => found?,
         };
-        query
-            .joined_scopes
-            .extend(found.map(|scopes| (relation.collection, scopes)));
+        if let Some(parent) = found.as_ref().and_then(|scopes| scopes.parent.as_ref())
+            && joined.iter().all(|(known, _)| *known != parent.collection)
+        {
+            pending.entry(parent.collection.clone()).or_default();
+        }
+        joined.extend(found.map(|scopes| (name, scopes)));
     }
+    query.joined_scopes = joined;
     Ok(())
+}
+
+/// Binds a filter, behind the condition of its scopes. That is a test of one field, or else a disjunction of the branches that may
+/// have matches, each narrowed by the filter.
+pub(super) fn bind(
+    evaluator: &Evaluator,
+    scopes: &Scopes,
+    filter: &Filter,
+) -> bonsaidb_core::Result<Predicate> {
+    filter.check()?;
+    if let Some(only) = scopes.only() {
+        return evaluator.predicate(&Filter::And(vec![only.filter(), filter.clone()]));
+    }
+    let (filter, mut branches) = (evaluator.predicate(filter)?, Vec::new());
+    for (tests, branch) in scopes.branches.iter().zip(scopes.filters()) {
+        let branch = evaluator.predicate(&branch)?;
+        let has_all = filter.implies(&branch);
+        let shared = conjuncts(&filter).iter().filter(|one| match one {
+            Predicate::Ranges(test) => {
+                !test.is_each() && tests.iter().any(|own| own.path == test.path())
+            }
+            _ => false,
+        });
+        match shared.cloned().fold(branch, Predicate::and) {
+            Predicate::Or(none) if none.is_empty() => {}
+            branch if has_all => {
+                branches = vec![branch];
+                break;
+            }
+            branch => branches.push(branch),
+        }
+    }
+    Ok(match &branches[..] {
+        [Predicate::Ranges(_)] if scopes.partitions.is_none() => branches.remove(0).and(filter),
+        _ => Predicate::Or(branches).and(filter),
+    })
+}
+
+/// Returns the keys to which a predicate restricts a field, if they are a list.
+#[cfg(feature = "access")]
+pub(crate) fn points_of<'p>(
+    predicate: &'p Predicate,
+    field: &[bonsaidb_core::internal::expr::syntax::Segment],
+) -> Option<Vec<&'p Vec<u8>>> {
+    conjuncts(predicate).iter().find_map(|one| match one {
+        Predicate::Ranges(test) if !test.is_each() && test.path() == field => test
+            .ranges()
+            .iter()
+            .map(super::access_path::point)
+            .collect(),
+        _ => None,
+    })
 }
 
 /// Tests the scope of a document, also of one that does not decode. Returns `None` if that field cannot be read either.

@@ -40,7 +40,16 @@ pub(super) fn suggestion(bound: &BoundQuery, schematic: &Schematic) -> Option<St
         }
         _ => None,
     });
+    let with_filter = |branch| [conjuncts(branch), &all[1..]].concat();
+    let granted = bound
+        .branches()
+        .map(|branches| branches.iter().map(with_filter).collect::<Vec<_>>());
     let proposals = match branches {
+        _ if granted.is_some() => granted
+            .iter()
+            .flatten()
+            .map(|all| Proposal::new(bound, all, false))
+            .collect(),
         Some(branches) => branches
             .iter()
             .map(|branch| Proposal::new(bound, conjuncts(branch), false))

@@ -8,6 +8,7 @@ use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{AccessPolicy, Range, SerializedQueryKey, Sort};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::catalog::index::IndexDefinition;
+use bonsaidb_core::internal::catalog::rules::Group;
 use bonsaidb_core::internal::request::page::Selection;
 use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
@@ -16,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use super::hints::{Hint, Hints};
 use crate::context::Context;
-use crate::documents::packed;
+use crate::documents::{Collection, packed};
 use crate::tables::{ABSENT, continue_if};
 use crate::views::{EntryRange, Expired, ViewIndex};
 use crate::{Error, Result};
@@ -33,6 +34,17 @@ pub struct Membership {
     pub role: Vec<u8>,
     /// The document.
     pub id: DocumentId,
+}
+
+impl Membership {
+    /// Whether it alone puts its user into a group.
+    pub(super) fn is_in(&self, group: &Group) -> bool {
+        match group {
+            Group::Member => true,
+            Group::Role(role) => *role == self.role,
+            _ => false,
+        }
+    }
 }
 
 /// The state of a membership index that lasts across requests.
@@ -169,13 +181,8 @@ impl<'a> MembershipIndex<'a> {
             return Ok(());
         }
         let collection = self.context.collection(name)?;
-        let get = |id: &[u8]| {
-            let row = reader.get(collection.documents, id)?;
-            row.map(|row| packed::document(reader, &collection.packing, &row, id.try_into()?))
-                .transpose()
-        };
         for row in reader.range_from(skipped, &[])? {
-            match get(&row?.0) {
+            match read_document(reader, collection, &row?.0) {
                 Ok(document) if document.as_ref().is_none_or(is_foreign) => {}
                 Err(error) if !error.is_damaged_data() => return Err(error),
                 _ => {
@@ -209,4 +216,18 @@ impl<'a> MembershipIndex<'a> {
         )?;
         Some(keys.map(Bytes::from))
     }
+}
+
+/// Reads a document, also an expired one.
+pub(super) fn read_document(
+    reader: &dyn Read,
+    collection: &Collection,
+    id: &[u8],
+) -> Result<Option<OwnedDocument>> {
+    if collection.documents == ABSENT {
+        return Ok(None);
+    }
+    let row = reader.get(collection.documents, id)?;
+    row.map(|row| packed::document(reader, &collection.packing, &row, id.try_into()?))
+        .transpose()
 }

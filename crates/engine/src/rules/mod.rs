@@ -9,14 +9,19 @@
 //! 3. A shard lacks the memberships of other shards, so the [`Actor`] brings them.
 
 mod actor;
+mod grants;
 mod hints;
 mod memberships;
+#[cfg(feature = "search")]
+pub(crate) mod partitions;
 mod rights;
+mod scopes;
 mod view_keys;
 
 pub use actor::Actor;
 pub(crate) use memberships::MEMBERSHIPS_MAX;
 pub(crate) use memberships::MembershipView;
 pub use memberships::{Membership, MembershipIndex};
-pub(crate) use rights::Rights;
+pub(crate) use rights::{Rights, RuleIndexes};
+
 pub(crate) use view_keys::confine_view_query;

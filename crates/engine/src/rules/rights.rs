@@ -2,35 +2,86 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::internal::catalog::rules::{Grant, Rules};
-use bonsaidb_core::internal::catalog::versions;
+use bonsaidb_core::internal::catalog::rules::{Group, Rules};
 use bonsaidb_core::internal::expr::evaluate::Column;
 use bonsaidb_core::internal::expr::syntax::Segment;
-use bonsaidb_core::internal::request::query::Scopes;
+
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, collection_resource_name,
 };
 use bonsaidb_core::permissions::{Action, PermissionDenied};
-use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_store::Read;
 
 use super::{Actor, Membership, MembershipIndex, MembershipView};
 use crate::context::Context;
 use crate::documents::Documents;
-use crate::query::scope::unknown_scope;
+use crate::query::Views;
 use crate::redact::redact;
+use crate::views::ViewIndex;
 use crate::{Error, Result, user_code};
 
 /// The memberships of the actor, by their collection and scope.
 type Held = BTreeMap<(CollectionName, Vec<u8>), Vec<Membership>>;
 
-/// An actor in a database whose membership indexes are built.
+/// The indexes that decisions read.
+pub struct RuleIndexes {
+    pub memberships: Vec<MembershipView>,
+    /// Those that list the visible parents, or the partitions of a search.
+    pub(super) listing: Views,
+}
+
+impl RuleIndexes {
+    pub fn new(schematic: &Schematic, views: &Views) -> Self {
+        let (mut listing, open) = (Views::new(), |name| {
+            MembershipView::of(name, schematic, views)
+        });
+        let all = schematic
+            .collections()
+            .filter_map(|name| schematic.rules(name));
+        for own in all.filter(|rules| !rules.is_read_by_scope()) {
+            let parent = own.parent().and_then(|(_, name)| schematic.rules(name));
+            for rules in parent.into_iter().chain([own]) {
+                let names = rules
+                    .read
+                    .iter()
+                    .map(|grant| &grant.index)
+                    .chain(rules.anchor().map(|field| &field.index));
+                listing.extend(
+                    names
+                        .flatten()
+                        .filter_map(|name| Some((name.clone(), Arc::clone(views.get(name)?)))),
+                );
+            }
+        }
+        Self {
+            memberships: schematic.collections().filter_map(open).collect(),
+            listing,
+        }
+    }
+
+    #[inline]
+    pub fn all(&self) -> impl Iterator<Item = &Arc<ViewIndex>> {
+        self.memberships
+            .iter()
+            .map(|one| &one.view)
+            .chain(self.listing.values())
+    }
+
+    #[inline]
+    pub fn are_complete(&self) -> bool {
+        self.all().all(|view| view.is_complete())
+    }
+}
+
+/// An actor in a database whose [`RuleIndexes`] are built.
 pub struct Rights<'a> {
-    context: &'a Context,
-    indexes: &'a [MembershipView],
+    pub(super) context: &'a Context,
+    pub(super) indexes: &'a RuleIndexes,
     pub actor: &'a Actor,
     /// A membership that was seen lasts, so that a transaction may remove its own user before others.
     held: RefCell<Held>,
@@ -39,7 +90,7 @@ pub struct Rights<'a> {
 }
 
 impl<'a> Rights<'a> {
-    pub fn new(context: &'a Context, indexes: &'a [MembershipView], actor: &'a Actor) -> Self {
+    pub fn new(context: &'a Context, indexes: &'a RuleIndexes, actor: &'a Actor) -> Self {
         Self {
             context,
             indexes,
@@ -65,56 +116,36 @@ impl<'a> Rights<'a> {
     /// Returns the rules of a collection, if they may hide documents from the actor.
     pub fn read_rules(&self, collection: &CollectionName) -> Option<&'a Rules> {
         self.rules(collection)
-            .filter(|rules| !self.is_open(&rules.read))
+            .filter(|rules| !self.is_open(rules, &rules.read))
     }
 
-    /// Like [`read_rules`](Self::read_rules), with the user. Fails if no document could be visible.
+    /// Like [`read_rules`](Self::read_rules), but fails if no document could be visible.
     pub fn check_read(
         &self,
         collection: &CollectionName,
         action: DocumentAction,
-    ) -> Result<Option<(&'a Rules, u64)>> {
-        match (self.read_rules(collection), self.actor.user()) {
-            (None, _) => Ok(None),
-            (Some(rules), Some(user)) if !rules.read.is_empty() => Ok(Some((rules, user))),
-            _ => Err(self.denied(collection, action)),
-        }
-    }
-
-    /// Returns the scopes in which the actor may read a collection, or `None` for all.
-    pub fn scopes(
-        &self,
-        reader: &dyn Read,
-        collection: &CollectionName,
-    ) -> Result<Option<Box<Scopes>>> {
-        let Some((rules, user)) = self.check_read(collection, DocumentAction::List)? else {
+    ) -> Result<Option<&'a Rules>> {
+        let Some(rules) = self.read_rules(collection) else {
             return Ok(None);
         };
-        let scope = rules
-            .scope
-            .as_ref()
-            .ok_or_else(|| self.denied(collection, DocumentAction::List))?;
-        let mut keys = Vec::new();
-        match &rules.members {
-            None => keys.push(user.to_be_bytes().to_vec()),
-            Some(members) => {
-                self.check_memberships(reader, members)?;
-                let all = self.memberships(reader, members, None)?.into_iter();
-                keys.extend(
-                    all.filter(|one| has_role(&rules.read, &one.role))
-                        .map(|one| one.scope),
-                );
-            }
+        let may_hold = rules
+            .read
+            .iter()
+            .any(|grant| match (&grant.group, rules.parent()) {
+                (Group::ParentReaders, Some((_, parent))) => {
+                    self.check_read(parent, action).is_ok()
+                }
+                (group, _) => matches!(group, Group::Anyone) || self.actor.user().is_some(),
+            });
+        if may_hold {
+            Ok(Some(rules))
+        } else {
+            Err(self.denied(collection, action))
         }
-        keys.dedup();
-        Ok(Some(Box::new(Scopes {
-            path: scope.column.path().to_vec(),
-            keys,
-        })))
     }
 
     /// Returns the collections in which a written document may concern a scope that the actor cannot read yet: its own, if the actor
-    /// is no member of its scope, and those that it opens as a membership of the actor.
+    /// is no member of its scope or cannot see its parent, and those that it opens as a membership of the actor.
     pub fn widened_by(
         &self,
         reader: &dyn Read,
@@ -129,6 +160,13 @@ impl<'a> Rights<'a> {
         {
             widened.push(collection.clone());
         }
+        if let Some((parent, id)) = self
+            .read_rules(collection)
+            .and_then(|_| self.parent_of(collection, document))
+            && self.visible(reader, parent, &id)?.is_none()
+        {
+            widened.push(collection.clone());
+        }
         let Some((membership, user)) = schematic.membership(collection).zip(self.actor.user())
         else {
             return Ok(widened);
@@ -138,10 +176,18 @@ impl<'a> Rights<'a> {
             return Ok(widened);
         };
         for name in schematic.collections() {
-            let Some(rules) = self.read_rules(name) else {
+            let ancestors = std::iter::successors(self.read_rules(name), |rules| {
+                self.read_rules(rules.parent()?.1)
+            });
+            let Some(rules) = ancestors.last() else {
                 continue;
             };
-            let reads = |one: &Membership| has_role(&rules.read, &one.role);
+            let reads = |one: &Membership| {
+                rules
+                    .read
+                    .iter()
+                    .any(|grant| one.is_in(&grant.group) || grant.user().is_some())
+            };
             if rules.members.as_ref() == Some(collection)
                 && !self.has_membership(reader, collection, scope.clone(), &reads)?
             {
@@ -184,51 +230,6 @@ impl<'a> Rights<'a> {
         })
     }
 
-    /// Whether one of these grants of a collection holds for a document, given by its id and contents.
-    pub fn allows(
-        &self,
-        reader: &dyn Read,
-        (collection, rules): (&CollectionName, &Rules),
-        grants: &[Grant],
-        document: (&[u8], &[u8]),
-    ) -> Result<bool> {
-        let is_open = self.is_open(grants);
-        let Some(user) = self.actor.user().filter(|_| !is_open) else {
-            return Ok(is_open);
-        };
-        let user = user.to_be_bytes();
-        let is_named = || {
-            grants.iter().any(|grant| match grant {
-                // The key of an `Option` has a tag in front.
-                Grant::User(column) => self
-                    .key(collection, column, document)
-                    .is_some_and(|key| key.ends_with(&user)),
-                _ => false,
-            })
-        };
-        let Some(field) = &rules.scope else {
-            return Ok(is_named());
-        };
-        let decoded = self.decoded_key(collection, &field.column, document);
-        // The conversion from another version may change the scope, so that one decides only whose request fails.
-        let is_certain = decoded.is_some()
-            || self.context.schematic.collection(collection)?.version
-                == versions::split(document.1).0;
-        let scope = decoded
-            .or_else(|| self.key(collection, &field.column, document))
-            .ok_or_else(|| unknown_scope(collection))?;
-        let is_granted = match &rules.members {
-            None => scope == user && has_role(grants, &[]) || is_named(),
-            Some(members) => self.has_membership(reader, members, scope, &|one| {
-                has_role(grants, &one.role) || is_named()
-            })?,
-        };
-        if is_granted && !is_certain {
-            return Err(unknown_scope(collection));
-        }
-        Ok(is_granted)
-    }
-
     /// Whether the actor has a membership in a scope that passes `test`.
     pub fn has_membership(
         &self,
@@ -265,7 +266,11 @@ impl<'a> Rights<'a> {
     }
 
     /// Fails if a membership of the actor cannot be read.
-    fn check_memberships(&self, reader: &dyn Read, members: &CollectionName) -> Result<()> {
+    pub(super) fn check_memberships(
+        &self,
+        reader: &dyn Read,
+        members: &CollectionName,
+    ) -> Result<()> {
         let (Some(user), Some(definition)) = (
             self.actor.user(),
             self.context.schematic.membership(members),
@@ -278,17 +283,16 @@ impl<'a> Rights<'a> {
         })
     }
 
-    /// Returns the scope of a document, if it has one that can be read.
+    /// Returns the scope or the parent's id of a document, if it has one that can be read.
     pub fn scope_of(
         &self,
         collection: &CollectionName,
         document: (&[u8], &[u8]),
     ) -> Option<Vec<u8>> {
-        self.key(
-            collection,
-            &self.rules(collection)?.scope.as_ref()?.column,
-            document,
-        )
+        let column = &self.rules(collection)?.anchor()?.column;
+        column
+            .bare_key(&self.key(collection, column, document)?)
+            .map(<[u8]>::to_vec)
     }
 
     /// Returns the key of a field if that can be read, even if the other fields cannot.
@@ -308,7 +312,7 @@ impl<'a> Rights<'a> {
             .or_else(|| user_code::call("reading the field of a rule", salvage).ok()?)
     }
 
-    fn decoded_key(
+    pub(super) fn decoded_key(
         &self,
         collection: &CollectionName,
         column: &Column,
@@ -357,6 +361,7 @@ impl<'a> Rights<'a> {
     pub fn index(&self, members: &CollectionName) -> Result<MembershipIndex<'a>> {
         let view = self
             .indexes
+            .memberships
             .iter()
             .find(|one| one.view.name.collection == *members);
         view.map(|view| view.open(self.context)).ok_or_else(|| {
@@ -364,7 +369,7 @@ impl<'a> Rights<'a> {
         })
     }
 
-    fn memberships(
+    pub(super) fn memberships(
         &self,
         reader: &dyn Read,
         members: &CollectionName,
@@ -382,21 +387,4 @@ impl<'a> Rights<'a> {
             }
         }
     }
-
-    /// Whether a grant holds for every document.
-    fn is_open(&self, grants: &[Grant]) -> bool {
-        grants.iter().any(|grant| match grant {
-            Grant::Anyone => true,
-            Grant::Users => self.actor.user().is_some(),
-            _ => false,
-        })
-    }
-}
-
-fn has_role(grants: &[Grant], role: &[u8]) -> bool {
-    grants.iter().any(|grant| match grant {
-        Grant::Member => true,
-        Grant::Role(granted) => granted == role,
-        _ => false,
-    })
 }

@@ -15,6 +15,12 @@ pub fn confine_view_query(
     index: Option<&IndexDefinition>,
     scopes: &Scopes,
 ) -> Result<()> {
+    let scopes = scopes.only().ok_or_else(|| {
+        Error::unsupported(format!(
+            "access rules cannot restrict view `{}`: use `find`",
+            query.view
+        ))
+    })?;
     let (view, field) = (&query.view, DisplayPath(&scopes.path));
     let begins_with_scope = |index: &&IndexDefinition| {
         index.columns.first().is_some_and(|first| {

@@ -21,6 +21,9 @@ pub(super) struct Extractor {
     pub fields: Vec<Column>,
     /// `None` also if the type is unknown, whose keys would differ.
     pub within: Option<Column>,
+    /// Set if they take the place of `within`.
+    #[cfg(feature = "access")]
+    pub rules: Option<core::internal::catalog::rules::Rules>,
 }
 
 impl Extractor {
@@ -44,6 +47,11 @@ impl Extractor {
                 collection: collection.clone(),
                 fields: fields.collect::<core::Result<_>>()?,
                 within: within.filter(Column::is_key),
+                #[cfg(feature = "access")]
+                rules: schematic
+                    .rules(collection)
+                    .filter(|rules| !rules.is_read_by_scope())
+                    .cloned(),
                 evaluator,
             })
         })
@@ -77,6 +85,13 @@ impl Extractor {
         }
         if let Some(column) = &self.within {
             row.key(column, &mut text.partition)?;
+        }
+        #[cfg(feature = "access")]
+        if let Some(rules) = &self.rules {
+            text.partition = crate::rules::partitions::partition_of(rules, |column| {
+                let mut key = Vec::new();
+                row.key(column, &mut key).map(|()| key)
+            })?;
         }
         for (part, bytes, limit) in [
             ("text", text.bytes(), DocumentText::BYTES_MAX),

@@ -68,15 +68,25 @@ impl SearchIndex {
         let identity = Identity::of(definition)?;
         let paths = definition.fields.iter().map(|field| &field.path);
         let paths = paths.chain(&definition.within).map(|path| &path[..]);
+        let extractor = Extractor::bind(&context.schematic, collection, definition)?;
+        #[cfg(feature = "access")]
+        let paths = paths.chain(
+            extractor
+                .rules
+                .iter()
+                .flat_map(|rules| rules.read_columns().map(Column::path)),
+        );
+        let paths = paths.collect::<Vec<_>>();
+        let fields = match context.collections.get(collection) {
+            Some(collection) => collection.fields.read_by(paths, None),
+            None => ReadFields::all(),
+        };
         Ok(Self {
-            fields: match context.collections.get(collection) {
-                Some(collection) => collection.fields.read_by(paths, None),
-                None => ReadFields::all(),
-            },
+            fields,
             name: SearchDefinition::index_name(collection),
             definition: definition.clone(),
             pins: Pins::default(),
-            extractor: Extractor::bind(&context.schematic, collection, definition)?,
+            extractor,
             weights: weights(definition).into(),
             table: match snapshot.find_table(&main_table(collection), Scope::Node) {
                 Some(table) if identity.matches(snapshot, table)? => Some(table),

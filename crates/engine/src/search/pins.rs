@@ -29,7 +29,7 @@ impl PinOwner {
     pub fn of(scopes: Option<&Scopes>) -> Self {
         Self(scopes.map(|scopes| {
             let mut keys = Vec::new();
-            for key in &scopes.keys {
+            for key in scopes.keys() {
                 append_sort_key(&mut keys, key, false);
             }
             let hash = Revision::new(&keys).sha256;
@@ -181,10 +181,9 @@ mod tests {
     #[test]
     fn scopes_neither_find_nor_evict_the_pins_of_others() {
         let [red, blue] = [1, 2].map(|key| {
-            PinOwner::of(Some(&Scopes {
-                path: Vec::new(),
-                keys: vec![vec![key]],
-            }))
+            PinOwner::of(Some(&Scopes::any(vec![vec![
+                bonsaidb_core::internal::request::query::FieldKeys::new([], vec![vec![key]]),
+            ]])))
         });
         for step in [0, 1] {
             let (pins, last) = (Pins::default(), 2 * PINS_MAX as u64);

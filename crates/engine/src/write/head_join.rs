@@ -51,7 +51,7 @@ impl HeadJoin {
             lock(&deltas).insert(name.clone(), delta);
         }
         if let Some(hook) = &planner.hook {
-            self.query.confine(&|name| hook.scopes(plan, name))?;
+            self.query.confine(&|reach| hook.scopes(plan, reach))?;
         }
         let found = self.query.run(
             (&writer.context, &writer.views),

@@ -10,6 +10,7 @@ use bonsaidb_store::Plan;
 
 use super::constraints::NewReference;
 use super::transaction::{Step, TransactionPlanner};
+use crate::query::scope::Reach;
 use crate::{Error, Result};
 
 /// The checks of one write, or of one read of a closure, for one caller.
@@ -70,7 +71,7 @@ pub(super) trait Hook {
     ) -> Result<bool>;
 
     /// Returns the scopes that a closure may read in a collection, or `None` for all.
-    fn scopes(&self, plan: &Plan<'_>, collection: &CollectionName) -> Result<Option<Box<Scopes>>>;
+    fn scopes(&self, plan: &Plan<'_>, reach: Reach<'_>) -> Result<Option<Box<Scopes>>>;
 
     /// Removes from the error of an attempt what the caller may not learn.
     fn redact(&self, plan: &Plan<'_>, error: Error) -> Error;

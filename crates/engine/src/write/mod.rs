@@ -54,7 +54,7 @@ use bonsaidb_store::environment;
 use bonsaidb_store::{Error::WouldBlock, Pending, Snapshot};
 use constraints::Constraints;
 pub(crate) use eviction::EVICTION_BATCH;
-use governed::MembershipViews;
+use governed::RuleIndexes;
 use hook::Hook;
 pub(crate) use migration::MigrationKind;
 pub use pending::PendingWrite;
@@ -92,7 +92,7 @@ pub struct Writer {
     /// Only collections with expiry or foreign keys have an entry.
     constraints: BTreeMap<CollectionName, Constraints>,
     /// The indexes of the membership collections.
-    memberships: MembershipViews,
+    rule_indexes: RuleIndexes,
     rates: charges::Rates,
     /// The timer that deletes expired documents.
     pub(crate) expiry_alarm: Arc<Alarm>,
@@ -116,7 +116,7 @@ impl Writer {
             }
         }
         Self {
-            memberships: MembershipViews::new(&context.schematic, views),
+            rule_indexes: RuleIndexes::new(&context.schematic, views),
             expiry_alarm: Alarm::new(Arc::clone(&context.options.jobs)),
             attempts: closures::Registry::new(Arc::clone(&context.options.jobs)),
             context,
@@ -140,7 +140,7 @@ impl Writer {
     #[inline]
     #[allow(clippy::missing_const_for_fn)] // only in a build without them
     pub fn are_rules_ready(&self) -> bool {
-        self.memberships.are_complete()
+        self.rule_indexes.are_complete()
     }
 
     /// Ends the attempts of clients, whose snapshots keep the files open.

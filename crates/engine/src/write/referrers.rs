@@ -29,7 +29,12 @@ impl Writer {
     ) -> Result<()> {
         let constraints = self.constraints.get(&collection.name);
         let mut links = constraints.into_iter().flat_map(|found| &found.outgoing);
-        let scopes = hook.map(|hook| hook.scopes(plan, &collection.name));
+        let scopes = hook.map(|hook| {
+            hook.scopes(
+                plan,
+                crate::query::scope::Reach::Joined(&collection.name, &[]),
+            )
+        });
         let is_whole = scopes.transpose()?.flatten().is_none();
         let Some(link) = links.find(|link| is_whole && link.key.index == read.index) else {
             let text = format!(

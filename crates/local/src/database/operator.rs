@@ -17,6 +17,20 @@ use crate::Database;
 
 #[cfg(feature = "access")]
 impl Database {
+    /// Returns a handle whose writes run validators, as those of an operator without a user do. Rules and permissions still do not
+    /// apply to it. A handle with a session is returned unchanged.
+    #[must_use]
+    pub fn with_validators(&self) -> Self {
+        if self.session().is_some() || self.storage.actor.is_some() {
+            return self.clone();
+        }
+        let operator = Actor::of(&Session::default(), &self.state.name).into_operator();
+        Self {
+            storage: self.storage.for_actor(operator),
+            ..self.clone()
+        }
+    }
+
     /// Returns the handle for one request, if that bypasses the rules.
     #[inline]
     pub(crate) fn as_operator(&self) -> Option<Self> {

@@ -128,22 +128,9 @@ impl Requirements {
 
     #[cfg(feature = "access")]
     fn add_access_rules(&mut self, schematic: &Schematic) {
-        use bonsaidb_core::internal::catalog::rules::Grant;
-
-        let describe = |grant: &Grant| match grant {
-            Grant::User(column) => format!("{:?}", column.path()),
-            other => format!("{other:?}"),
-        };
         for name in schematic.collections() {
             if let Some(rules) = schematic.rules(name) {
-                let grants = [&rules.read, &rules.create, &rules.update, &rules.delete]
-                    .map(|grants| grants.iter().map(describe).collect::<Vec<_>>());
-                let scope = rules.scope.as_ref().map(|scope| scope.column.path());
-                self.add(
-                    format!("access rules of `{name}`"),
-                    (scope, &rules.members, grants),
-                    0,
-                );
+                self.add(format!("access rules of `{name}`"), rules.describe(), 0);
             }
         }
     }

@@ -111,6 +111,9 @@ impl Storage {
     pub(crate) fn for_session(&self, session: SessionHandle) -> Self {
         Self {
             session: Some(Opaque::new(session)),
+            // The program's own actor is an operator.
+            #[cfg(feature = "access")]
+            actor: self.session.as_ref().and_then(|_| self.actor.clone()),
             ..self.clone()
         }
     }

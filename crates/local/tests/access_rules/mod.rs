@@ -6,6 +6,7 @@ mod ids;
 mod operators;
 mod reads;
 mod recreated;
+mod sharing;
 mod unreadable;
 mod upserts;
 mod validators;

@@ -7,7 +7,7 @@ use bonsaidb_core::search::Searchable;
 use bonsaidb_local::Database;
 
 use super::generate::{self, Query, Teams};
-use super::harness::{empty, segments, wait_for_jobs};
+use super::harness::{FLUSH_DOCUMENTS, empty, segments, wait_for_jobs};
 use super::model::{Model, refresh, scores};
 use super::schema::{ByTeam, Global, Issue, Variant};
 
@@ -90,4 +90,20 @@ fn compaction_frees_the_space_of_deleted_documents_without_a_search() {
     assert!(rest > 0 && rest < full / 3, "{rest} of {full}");
     Global::find(&db).delete().unwrap();
     assert_eq!(bytes(&db), 0);
+}
+
+/// Only a search started merges, so the first one after a load had to do them itself.
+#[test]
+fn a_load_without_searches_merges_its_segments() {
+    let db = empty::<Global>();
+    for _ in 0..20 {
+        Global::push_all((0..FLUSH_DOCUMENTS).map(|_| Issue::default().into()), &db).unwrap();
+        let engine = db.access().engine;
+        for index in engine.indexes.iter() {
+            if !index.follow(engine, 0).unwrap() {
+                index.catch_up(engine).unwrap();
+            }
+        }
+    }
+    assert!(segments(&db).len() < 16);
 }

@@ -45,11 +45,25 @@ impl Evaluator {
         column.key_in(&*field, 1, contents.len()).ok()
     }
 
-    /// Evaluates a comparison with constants on [that key](Self::salvage_key).
+    /// Evaluates comparisons with constants on [those keys](Self::salvage_key).
     #[cold]
     pub fn salvage_match(&self, predicate: &Predicate, contents: &[u8]) -> Option<bool> {
-        let Predicate::Ranges(test) = predicate else {
-            return None;
+        let junction = |all: &[Predicate], decisive: bool| {
+            let results: Vec<_> = all
+                .iter()
+                .map(|one| self.salvage_match(one, contents))
+                .collect();
+            if results.contains(&Some(decisive)) {
+                Some(decisive)
+            } else {
+                (!results.contains(&None)).then_some(!decisive)
+            }
+        };
+        let test = match predicate {
+            Predicate::Ranges(test) => test,
+            Predicate::And(all) => return junction(all, false),
+            Predicate::Or(all) => return junction(all, true),
+            _ => return None,
         };
         Some(ranges::contains(
             &test.ranges,

@@ -9,6 +9,7 @@ mod options;
 #[allow(clippy::module_inception)] // named after its main type
 mod query;
 mod query_key;
+mod scopes;
 mod search;
 mod snippet;
 mod sort_keys;
@@ -20,8 +21,9 @@ pub use explanation::{Explanation, SortMethod};
 pub use group::{Group, Partial};
 pub use id_range::IdRange;
 pub use options::{AccessPolicy, Sort};
-pub use query::{JoinedScopes, Projection, Query, Scopes, Yields, values};
+pub use query::{Projection, Query, Yields, values};
 pub use query_key::{QueryKey, SerializedQueryKey};
+pub use scopes::{Branch, FieldKeys, JoinedScopes, ParentLookup, Scopes};
 pub use search::{HitDetails, SearchContext, SearchQuery, SearchResults, SearchStatistics};
 pub use snippet::Snippet;
 pub use sort_keys::SortKeys;

@@ -1,9 +1,10 @@
 //! `Query`: the serializable form of a query by filter, with all its options.
 
+use super::scopes::{JoinedScopes, Scopes};
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::expr::syntax::{Filter, JoinVisitor, Joined, Literal, Order, Path, Test, limits};
+use crate::expr::syntax::{Filter, JoinVisitor, Joined, Order, Path, limits};
 use crate::value::names::CollectionName;
 use crate::value::serialization::Value;
 use crate::{Error, Result};
@@ -52,27 +53,6 @@ pub struct Query {
     #[doc(hidden)]
     #[serde(skip)]
     pub lists_expired: bool,
-}
-
-/// The scopes of each joined collection that access rules confine.
-pub type JoinedScopes = Vec<(CollectionName, Box<Scopes>)>;
-
-/// The values that the scope of a visible document can have.
-#[doc(hidden)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Scopes {
-    pub path: Path,
-    /// Sorted and distinct.
-    pub keys: Vec<Vec<u8>>,
-}
-
-impl Scopes {
-    /// Returns the condition that a document is in one of the scopes.
-    #[inline] // The default build does not use it.
-    pub fn filter(&self) -> Filter {
-        let keys = self.keys.iter().map(|key| Literal::Key(key.clone().into()));
-        Filter::Field(self.path.clone(), Test::In(keys.collect()))
-    }
 }
 
 impl Query {

@@ -14,7 +14,7 @@ use crate::auth::builtin::{
 use crate::auth::login::Session;
 use crate::auth::statements::{Action, ActionName, Permissions, Statement};
 use crate::catalog::Schematic;
-use crate::catalog::rules::Grant;
+use crate::catalog::rules::{Grant, Group, Rules};
 
 /// The configuration key that marks the [`statements`] of rules.
 const UNDER_RULES: &str = "under-access-rules";
@@ -68,12 +68,15 @@ pub enum Audience {
 ///
 /// They are safe only under the rules, so a login with [`AccessAction::Bypass`] does not get them: an operator has what its groups allow on these collections.
 pub fn statements(schematic: &Schematic, database: &str, audience: Audience) -> Vec<Statement> {
-    let applies = |grant: &Grant| audience == Audience::Users || matches!(grant, Grant::Anyone);
     let statements = schematic.collections().filter_map(|collection| {
         let rules = schematic.rules(collection)?;
         let [read, create, update, delete] =
-            [&rules.read, &rules.create, &rules.update, &rules.delete]
-                .map(|grants| grants.iter().any(applies));
+            [&rules.read, &rules.create, &rules.update, &rules.delete].map(
+                |grants| match audience {
+                    Audience::Users => !grants.is_empty(),
+                    Audience::Anonymous => includes_anonymous(schematic, rules, grants),
+                },
+            );
         let mut statement =
             Statement::for_resource(collection_resource_name(database.to_owned(), collection))
                 .with(UNDER_RULES, 1_u64);
@@ -100,6 +103,17 @@ pub fn statements(schematic: &Schematic, database: &str, audience: Audience) -> 
         (read || create || update || delete).then_some(statement)
     });
     statements.collect()
+}
+
+fn includes_anonymous(schematic: &Schematic, rules: &Rules, grants: &[Grant]) -> bool {
+    let parent = rules.parent().and_then(|(_, name)| schematic.rules(name));
+    grants.iter().any(|grant| match (&grant.group, parent) {
+        (Group::ParentReaders, Some(parent)) => includes_anonymous(schematic, parent, &parent.read),
+        (Group::ParentWriters, Some(parent)) => {
+            includes_anonymous(schematic, parent, &parent.update)
+        }
+        (group, _) => matches!(group, Group::Anyone),
+    })
 }
 
 /// Removes the [`statements`] of rules from the databases in which the others allow bypassing those rules.

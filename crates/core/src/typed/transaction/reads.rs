@@ -188,7 +188,11 @@ impl AsyncTx<'_> {
     /// Brings the written memberships to the database before a query that depends on them. It refuses one that they would widen.
     #[cfg(feature = "access")]
     async fn send_memberships(&self, queried: &CollectionName) -> Result<()> {
-        let members = (self.schematic().rules(queried)).and_then(|rules| rules.members.as_ref());
+        let schematic = self.schematic();
+        let ancestors = std::iter::successors(schematic.rules(queried), |rules| {
+            schematic.rules(rules.parent()?.1)
+        });
+        let members = ancestors.last().and_then(|rules| rules.members.as_ref());
         let identity = self.database.caller().and_then(|one| one.identity());
         let Some(members) = members.filter(|name| identity.is_some() && *name != queried) else {
             return Ok(());

@@ -52,7 +52,12 @@ impl Joins {
         }
     }
 
-    fn visit_visible(&self, collection: &Collection, id: &[u8], visit: Visitor<'_>) -> Result<()> {
+    pub(super) fn visit_visible(
+        &self,
+        collection: &Collection,
+        id: &[u8],
+        visit: Visitor<'_>,
+    ) -> Result<()> {
         let (side, snapshot) = (self.side(&collection.name)?, &self.pinned.documents);
         let (scope, expired) = (
             ScopeTest {
@@ -62,8 +67,19 @@ impl Joins {
             },
             side.expired.as_ref(),
         );
+        let by_parent = |stored: Stored<'_>| match (&side.parent, stored) {
+            (None, _) => Ok(false),
+            (Some(parent), Stored::Overlay(document)) => {
+                parent.admits(self, &side.all, id, &document.contents)
+            }
+            (Some(parent), Stored::Row(row)) => {
+                let document =
+                    packed::document(snapshot, &collection.packing, row, id.try_into()?)?;
+                parent.admits(self, &side.all, id, &document.contents)
+            }
+        };
         let mut admit = |stored: Stored<'_>, has_expired: bool| {
-            if !has_expired && scope.admits(id, stored)? {
+            if !has_expired && (scope.admits(id, stored)? || by_parent(stored)?) {
                 visit(collection, stored)
             } else {
                 Ok(())
@@ -113,6 +129,9 @@ impl Joins {
             .query
             .clone()
             .and(reference.column.refers_to(id) & referrers.filter.clone());
+        if let Some(parent) = &side.parent {
+            parent.widen(self, &mut query, id)?;
+        }
         query.order.clone_from(&referrers.order);
         (query.limit, query.require_index) = (referrers.limit, true);
         let planner = Planner {

@@ -10,6 +10,7 @@
 mod include;
 mod lookups;
 mod ordered;
+mod parent;
 mod pinned_query;
 mod planner;
 mod reference;
@@ -62,6 +63,8 @@ struct Side {
     expired: Option<Expired>,
     names: Arc<Dictionary>,
     is_target: bool,
+    /// Set if `all` lacks the documents that only their parent makes visible.
+    parent: Option<parent::Parent>,
     /// Each field by which its documents are looked up as referrers.
     references: Vec<Reference>,
 }
@@ -99,6 +102,15 @@ impl Joins {
             }
             sides.insert(name.clone(), side);
         }
+        for parent in query
+            .joined_scopes
+            .iter()
+            .filter_map(|(_, scopes)| scopes.parent.as_ref())
+        {
+            if !sides.contains_key(&parent.collection) {
+                sides.insert(parent.collection.clone(), open(&parent.collection)?);
+            }
+        }
         Ok(Arc::new(Self {
             context: Arc::downgrade(context),
             pinned: pinned.frozen(),
@@ -116,9 +128,13 @@ impl Joins {
         self.sides.get(name).ok_or(Error::InternalCommunication)
     }
 
-    /// Returns the query of the visible documents of a collection.
+    /// Returns the query of the visible documents of a collection. There is none if each lookup tests a parent.
     fn query(&self, name: &CollectionName) -> Result<Query> {
-        Ok(self.side(name)?.all.query.clone())
+        let side = self.side(name)?;
+        side.parent
+            .is_none()
+            .then(|| side.all.query.clone())
+            .ok_or(Error::InternalCommunication)
     }
 
     /// Charges the work of a lookup, which is at least one row.
@@ -173,11 +189,8 @@ impl Side {
     ) -> Result<Self> {
         let (collection, mut all) = (context.collection(name)?, Query::new(name.clone()));
         let joined = outer.joined_scopes.iter().find(|(other, _)| other == name);
-        all.scopes = if *name == outer.collection {
-            outer.scopes.clone()
-        } else {
-            joined.map(|(_, scopes)| scopes.clone())
-        };
+        let own = outer.scopes.as_ref().filter(|_| *name == outer.collection);
+        all.scopes = joined.map(|(_, scopes)| scopes).or(own).cloned();
         (all.scan_budget, all.skip_unreadable, all.require_index) = (
             outer.scan_budget,
             outer.skip_unreadable,
@@ -188,6 +201,7 @@ impl Side {
             expired: find_expired(&all, collection, &pinned.documents)?,
             names: collection.packing.names.covering(&pinned.documents)?,
             is_target: false,
+            parent: parent::Parent::bind(&all)?,
             references: Vec::new(),
             all,
         })

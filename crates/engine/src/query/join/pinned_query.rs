@@ -15,7 +15,7 @@ use super::Deltas;
 use crate::Result;
 use crate::context::Context;
 use crate::limits::Budget;
-use crate::query::scope::confine;
+use crate::query::scope::{Reach, confine};
 use crate::query::{Pinned, Prepared, Views};
 
 pub(crate) struct PinnedQuery {
@@ -46,7 +46,7 @@ impl PinnedQuery {
     /// Confines it to the scopes that `scopes` returns for each collection.
     pub fn confine(
         &mut self,
-        scopes: &dyn Fn(&CollectionName) -> Result<Option<Box<Scopes>>>,
+        scopes: &dyn Fn(Reach<'_>) -> Result<Option<Box<Scopes>>>,
     ) -> Result<()> {
         confine(&mut self.query, self.output.yields(), scopes)
     }

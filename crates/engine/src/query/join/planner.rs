@@ -82,11 +82,17 @@ impl Prepared {
             }
         };
         // Otherwise the writes in other scopes would decide whether an index lags, and so change the counters.
-        for (name, scopes) in &query.joined_scopes {
-            catch_up(name, &scopes.path);
-        }
-        if let Some(scopes) = &query.scopes {
-            catch_up(&query.collection, &scopes.path);
+        let joined = query
+            .joined_scopes
+            .iter()
+            .map(|(name, scopes)| (name, scopes));
+        for (name, scopes) in joined.chain(query.scopes.iter().map(|own| (&query.collection, own)))
+        {
+            scopes
+                .branches
+                .iter()
+                .flatten()
+                .for_each(|test| catch_up(name, &test.path));
         }
         // Each lookup would read the documents by which its index lags.
         (&query, &yields).visit_joins(&mut |join| {

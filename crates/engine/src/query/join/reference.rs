@@ -11,8 +11,8 @@ use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::expr::evaluate::Column;
 use bonsaidb_core::internal::expr::syntax::{DisplayPath, Path, Segment};
-use bonsaidb_core::internal::request::query::Aggregate;
 use bonsaidb_core::internal::request::query::include::Include;
+use bonsaidb_core::internal::request::query::{Aggregate, Branch, Scopes};
 
 use super::begins_with;
 use super::planner::{IDS_MAX, Planner, column, restrict};
@@ -65,12 +65,25 @@ impl Reference {
             Some(found).filter(|found| !found.is_empty())
         };
         // In a transaction, the writes in other scopes decide whether an index lags.
-        let scope = all.query.scopes.as_ref().map(|scopes| &scopes.path[..]);
-        let direct = match scope {
-            None => with(&[column.path()], true),
-            Some(scope) if scope == column.path() => with(&[scope], true),
-            Some(scope) => with(&[scope, column.path()], !is_in_transaction),
+        let scope = all.query.scopes.as_deref();
+        let prefixes = scope.map_or_else(|| vec![Vec::new()], prefixes);
+        let for_all = |find: &dyn Fn(&[&[Segment]]) -> Option<Views>| {
+            let each = prefixes
+                .iter()
+                .map(|prefix| find(prefix))
+                .collect::<Option<Vec<_>>>()?;
+            Some(each.into_iter().flatten().collect::<Views>())
         };
+        let is_by_parent = scope.is_some_and(|scopes| scopes.parent.is_some());
+        let direct = for_all(&|prefix| {
+            if is_by_parent || prefix.contains(&column.path()) {
+                return with(prefix, true);
+            }
+            with(
+                &[prefix, &[column.path()]].concat(),
+                scope.is_none() || !is_in_transaction,
+            )
+        });
         let mut is_direct = direct.is_some() || *field == [Segment::Id];
         if !is_direct && scope.is_none() {
             return Err(core::Error::invalid_request(format!(
@@ -80,7 +93,22 @@ impl Reference {
             ))
             .into());
         }
-        let of_scope = || with(&[scope?], false).or_else(|| with(&[scope?], true));
+        let of_scope = || {
+            scope.and_then(|_| {
+                for_all(&|prefix| {
+                    let fields: Vec<_> = prefix
+                        .iter()
+                        .copied()
+                        .filter(|path| *path != [Segment::Id])
+                        .collect();
+                    if fields.is_empty() {
+                        Some(Views::new())
+                    } else {
+                        with(&fields, false).or_else(|| with(&fields, true))
+                    }
+                })
+            })
+        };
         let (mut views, mut failure) = (direct.or_else(of_scope).unwrap_or_default(), None);
         views.retain(|_, view| {
             pinned
@@ -114,10 +142,12 @@ impl Reference {
             Automatic::Unbuilt | Automatic::Built(_) => "an automatic index",
             Automatic::TooLarge => "a scan each time",
         };
-        let remedy =
-            all.query.scopes.as_ref().map(|scopes| {
-                format!(" for lack of one on {}, {field}", DisplayPath(&scopes.path))
-            });
+        let remedy = all
+            .query
+            .scopes
+            .as_deref()
+            .and_then(Scopes::only)
+            .map(|scopes| format!(" for lack of one on {}, {field}", DisplayPath(&scopes.path)));
         format!(
             "look up `{name}` by {field}, with {means}{}",
             remedy.unwrap_or_default()
@@ -192,6 +222,27 @@ impl Reference {
             Automatic::TooLarge
         })
     }
+}
+
+/// Returns the fields of each branch.
+fn prefixes(scopes: &Scopes) -> Vec<Vec<&[Segment]>> {
+    fn paths(branch: &Branch) -> impl Iterator<Item = &[Segment]> {
+        branch.iter().map(|test| &test.path[..])
+    }
+    let by_parent = scopes.parent.iter().flat_map(|parent| {
+        parent.branches.iter().map(|branch| {
+            [&parent.path[..]]
+                .into_iter()
+                .chain(paths(branch))
+                .collect()
+        })
+    });
+    scopes
+        .branches
+        .iter()
+        .map(|branch| paths(branch).collect())
+        .chain(by_parent)
+        .collect()
 }
 
 /// Whether an index lacks so few documents that each lookup can read them.

@@ -46,15 +46,15 @@ fn fill(db: &TestDatabase, teams: std::ops::Range<u64>, bugs: u64) {
     }));
 }
 
+use bonsaidb_core::internal::request::query::FieldKeys;
+
 fn scoped(teams: impl IntoIterator<Item = u64>, filter: Filter) -> Query {
     let mut query = Query::new(Bug::collection_name()).and(filter);
-    query.scopes = Some(Box::new(Scopes {
-        path: vec!["team".into()],
-        keys: teams
-            .into_iter()
-            .map(|team| team.to_be_bytes().to_vec())
-            .collect(),
-    }));
+    let keys = teams.into_iter().map(|team| team.to_be_bytes().to_vec());
+    query.scopes = Some(Box::new(Scopes::any(vec![vec![FieldKeys::new(
+        ["team".into()],
+        keys.collect(),
+    )]])));
     query
 }
 

@@ -23,6 +23,7 @@ use bonsaidb_core::internal::request::query::{
     HitDetails, SearchContext, SearchResults, SearchStatistics,
 };
 use bonsaidb_core::internal::request::query::{Query, Yields};
+use bonsaidb_core::internal::value::prefix_end;
 use bonsaidb_search::{PartitionRange, Searcher, Statistics, Syntax, TextQuery};
 use bonsaidb_store::environment::random;
 use bonsaidb_store::{Reservation, Usage};
@@ -313,7 +314,7 @@ fn find_index(indexes: &Indexes, query: &Query) -> core::Result<Arc<SearchIndex>
 }
 
 fn check_within(query: &Query, within: Option<&Column>) -> core::Result<()> {
-    match &query.scopes {
+    match query.scopes.as_ref().and_then(|scopes| scopes.only()) {
         Some(scopes) if within.is_none_or(|column| column.path() != scopes.path) => {
             Err(core::Error::unsupported(format_args!(
                 "only an operator can search `{}`, because its ranking would reveal other scopes: \
@@ -338,6 +339,16 @@ fn match_budget(execution: &Execution<'_>) -> Option<u64> {
 
 /// Returns the conjunct that restricts the partitions, and these. Binding has merged all ranges of one field.
 fn partitions(bound: &BoundQuery, within: Option<&Column>) -> Option<(Conjuncts, Partitions)> {
+    if let Some(prefixes) = bound
+        .query
+        .scopes
+        .as_ref()
+        .and_then(|scopes| scopes.partitions.as_ref())
+        && bound.branches().is_some_and(|all| !all.is_empty())
+    {
+        let range = |prefix: &Vec<u8>| (prefix.clone(), prefix_end(prefix));
+        return Some((bit(0), prefixes.iter().map(range).collect()));
+    }
     let mut all = bound.conjuncts().iter().enumerate();
     all.find_map(|(position, one)| {
         let ranges = match one {

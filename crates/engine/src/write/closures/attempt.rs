@@ -26,6 +26,7 @@ use super::priority::{Caller, Failures, Share};
 use crate::context::Context;
 use crate::documents::Collection;
 use crate::limits::Budget;
+use crate::query::scope::Reach;
 use crate::query::{Base, Delta, Lookup, Pinned, Prepared};
 use crate::sync::WaitPolicy;
 use crate::views::{EntryRange, Expired, ViewIndex};
@@ -306,15 +307,12 @@ impl Attempt {
         &self,
         context: &Context,
         rules: &dyn ReadRules,
-        collection: &Collection,
+        reach: Reach<'_>,
     ) -> Result<Option<Box<Scopes>>> {
-        let scopes = rules.scopes_at(self.snapshot(), &collection.name)?;
-        match (
-            &scopes,
-            rules.scopes_at(&context.store.snapshot()?, &collection.name)?,
-        ) {
-            (Some(then), Some(now)) if !then.keys.iter().all(|key| now.keys.contains(key)) => {
-                Err(conflict(context, collection))
+        let scopes = rules.scopes_at(self.snapshot(), reach)?;
+        match (&scopes, rules.scopes_at(&context.store.snapshot()?, reach)?) {
+            (Some(then), Some(now)) if !then.are_within(&now) => {
+                Err(conflict(context, context.collection(reach.collection())?))
             }
             _ => Ok(scopes),
         }
@@ -359,7 +357,9 @@ impl Attempt {
     ) -> Result<ReadValue> {
         let context = &writer.context;
         let collection = context.collection(&read.query.collection)?;
-        let scopes = rules.map_or(Ok(None), |rules| self.scopes(context, rules, collection))?;
+        let scopes = rules.map_or(Ok(None), |rules| {
+            self.scopes(context, rules, Reach::Query(&read.query))
+        })?;
         let position = self.add_writes(context, collection, &read.writes, rules)?;
         if rules.is_none()
             && let Some(page) = self.repeat_lookup((writer, collection), position, read)
@@ -478,7 +478,8 @@ impl Attempt {
         let part = &mut self.parts[position];
         // Ranges take a twentieth of the memory of a query, and conflict more often.
         let is_escalated = self.read_bytes > memory_bytes(writer) / 4;
-        let has_only_ranges = prepared.scopes().is_none() && collection.expiry.get().is_none();
+        let has_only_ranges =
+            prepared.query().scopes.is_none() && collection.expiry.get().is_none();
         if has_only_ranges && (prepared.is_lookup() || is_escalated) {
             for (view, range) in prepared.ranges().filter(|_| self.records_reads) {
                 self.read_bytes += range_bytes(range);

@@ -42,7 +42,7 @@ impl Attempt {
         let (context, mut counts) = (&writer.context, Vec::new());
         let mut query = PinnedQuery::new(read.query.clone(), read.output.clone())?;
         if let Some(rules) = rules {
-            query.confine(&|name| self.scopes(context, rules, context.collection(name)?))?;
+            query.confine(&|reach| self.scopes(context, rules, reach))?;
         }
         for name in &query.collections {
             let joined = read.joined_writes.iter().find(|(other, _)| other == name);
@@ -129,8 +129,8 @@ impl Attempt {
             let collection = context.collection(&query.query.collection)?;
             if let Some(hook) = hook {
                 let (then, mut now) = (&query.query, query.query.clone());
-                confine(&mut now, query.output.yields(), &|name| {
-                    hook.scopes(plan, name)
+                confine(&mut now, query.output.yields(), &|reach| {
+                    hook.scopes(plan, reach)
                 })?;
                 if now.scopes != then.scopes || now.joined_scopes != then.joined_scopes {
                     return Err(conflict(context, collection));

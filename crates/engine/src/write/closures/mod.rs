@@ -53,7 +53,11 @@ pub(super) trait ReadRules {
     ) -> Result<bool>;
 
     /// Returns the scopes in which the caller may read a collection, or `None` for all.
-    fn scopes_at(&self, snapshot: &Snapshot, name: &CollectionName) -> Result<Option<Box<Scopes>>>;
+    fn scopes_at(
+        &self,
+        snapshot: &Snapshot,
+        reach: crate::query::scope::Reach<'_>,
+    ) -> Result<Option<Box<Scopes>>>;
 
     /// Returns the collections in which a written document needs, or gives, a scope that the caller lacks in a snapshot.
     fn widened_by(

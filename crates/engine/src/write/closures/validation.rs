@@ -246,9 +246,10 @@ impl Check<'_> {
             return Ok(true);
         }
         if let Some(hook) = self.hook {
-            let scopes = hook.scopes(plan, &part.name)?;
-            if (part.queries.iter()).any(|kept| kept.prepared.scopes() != scopes.as_deref()) {
-                return Ok(false);
+            for query in part.queries.iter().map(|kept| kept.prepared.query()) {
+                if hook.scopes(plan, crate::query::scope::Reach::Query(query))? != query.scopes {
+                    return Ok(false);
+                }
             }
         }
         let Some(changed) = self.changed else {

@@ -81,14 +81,24 @@ impl<'a> Checks<'a> {
         let (Some(rules), new) = (rules, (&id[..], &contents[..])) else {
             return Ok(contents);
         };
-        if let Some((scope, old)) = rules.scope.as_ref().zip(old)
+        if let Some((scope, old)) = rules.anchor().zip(old)
             && self.rights.scope_of(collection, (id, old)) != self.rights.scope_of(collection, new)
         {
-            return Err(refused(
-                collection,
-                DisplayPath(scope.column.path()),
-                "cannot be changed",
-            ));
+            if rules.moves.is_empty() {
+                return Err(refused(
+                    collection,
+                    DisplayPath(scope.column.path()),
+                    "cannot be changed",
+                ));
+            }
+            for document in [(&id[..], old), new] {
+                self.require(
+                    plan,
+                    collection,
+                    (&rules.moves, DocumentAction::Update),
+                    document,
+                )?;
+            }
         }
         match old {
             Some(_) => self.require(
@@ -157,7 +167,11 @@ impl<'a> Checks<'a> {
                 let found = self.writer.context.collection(name)?.read_live(plan, id)?;
                 Ok(found.and_then(|found| rights.scope_of(name, (id, &found.contents))))
             };
-            if scope(source, id)? != scope(target, target_id)? {
+            let is_confined = rights
+                .rules(source)
+                .zip(rights.rules(target))
+                .is_some_and(|(own, theirs)| own.confines_references_to(theirs));
+            if is_confined && scope(source, id)? != scope(target, target_id)? {
                 return Ok(false);
             }
         }
@@ -192,11 +206,17 @@ impl<'a> Checks<'a> {
 
     fn require(
         &self,
-        plan: &Plan<'_>,
+        plan: &mut Plan<'_>,
         collection: &CollectionName,
         (grants, action): (&[Grant], DocumentAction),
         document: (&[u8], &[u8]),
     ) -> Result<()> {
+        // A concurrent change of an ancestor may hide the document.
+        let mut next = self.rights.parent_of(collection, document);
+        while let Some((name, id)) = next {
+            let parent = self.read(plan, name, &id[..].try_into()?)?;
+            next = parent.and_then(|parent| self.rights.parent_of(name, (&id, &parent.contents)));
+        }
         let is_allowed = self.rights.rules(collection).map_or(Ok(true), |rules| {
             self.rights
                 .allows(plan, (collection, rules), grants, document)

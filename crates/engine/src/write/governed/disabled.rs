@@ -10,9 +10,9 @@ use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use crate::views::ViewIndex;
 
 /// The indexes of no membership collection.
-pub(super) struct MembershipViews;
+pub(super) struct RuleIndexes;
 
-impl MembershipViews {
+impl RuleIndexes {
     pub const fn new(_: &Schematic, _: &BTreeMap<ViewName, Arc<ViewIndex>>) -> Self {
         Self
     }

@@ -10,6 +10,7 @@ use bonsaidb_store::{Plan, Snapshot};
 
 use super::Checks;
 use super::commands::admit;
+use crate::query::scope::Reach;
 use crate::rules::Rights;
 use crate::write::constraints::NewReference;
 use crate::write::hook::Hook;
@@ -34,8 +35,8 @@ impl crate::write::closures::ReadRules for Checks<'_> {
             .is_visible(snapshot, collection, document)
     }
 
-    fn scopes_at(&self, snapshot: &Snapshot, name: &CollectionName) -> Result<Option<Box<Scopes>>> {
-        self.current_rights().scopes(snapshot, name)
+    fn scopes_at(&self, snapshot: &Snapshot, reach: Reach<'_>) -> Result<Option<Box<Scopes>>> {
+        self.current_rights().scopes(snapshot, reach)
     }
 
     fn widened_by(
@@ -147,8 +148,8 @@ impl Hook for Checks<'_> {
         self.current_rights().is_hidden(plan, collection, id)
     }
 
-    fn scopes(&self, plan: &Plan<'_>, collection: &CollectionName) -> Result<Option<Box<Scopes>>> {
-        self.current_rights().scopes(plan, collection)
+    fn scopes(&self, plan: &Plan<'_>, reach: Reach<'_>) -> Result<Option<Box<Scopes>>> {
+        self.current_rights().scopes(plan, reach)
     }
 
     fn redact(&self, plan: &Plan<'_>, error: Error) -> Error {

@@ -123,7 +123,9 @@ impl Checks<'_> {
                 .as_ref()
                 .and_then(|index| self.writer.views.get(index))
             {
-                Some(index) => !built(index)?.documents_with_key(plan, id, 1)?.is_empty(),
+                Some(index) => !built(index)?
+                    .documents_with_key(plan, &scope.column.key_of_id(id), 1)?
+                    .is_empty(),
                 None => has_row(plan, context.collection(name)?.documents, id)?,
             };
             if is_taken {

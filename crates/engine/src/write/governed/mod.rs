@@ -12,8 +12,6 @@ mod host;
 mod ids;
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::expr::syntax::Joined;
@@ -21,31 +19,17 @@ use bonsaidb_core::internal::request::query::Query;
 use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::internal::request::write::reads::{ClosureRead, ReadResult};
 use bonsaidb_core::permissions::bonsai::DocumentAction;
-use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
+use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_core::transaction::{Command, Operation};
 use checks::Checks;
 
 use super::head_query::check_query_count;
 use super::{Submission, Submitted, Writer};
 use crate::Result;
-use crate::rules::{Actor, MembershipIndex, MembershipView, Rights};
+use crate::query::scope::Reach;
+pub(super) use crate::rules::RuleIndexes;
+use crate::rules::{Actor, MembershipIndex, Rights};
 use crate::sync::WaitPolicy;
-use crate::views::ViewIndex;
-
-/// The indexes of the membership collections.
-pub(super) struct MembershipViews(Vec<MembershipView>);
-
-impl MembershipViews {
-    pub fn new(schematic: &Schematic, views: &BTreeMap<ViewName, Arc<ViewIndex>>) -> Self {
-        let open = |name| MembershipView::of(name, schematic, views);
-        Self(schematic.collections().filter_map(open).collect())
-    }
-
-    #[inline]
-    pub fn are_complete(&self) -> bool {
-        self.0.iter().all(|one| one.view.is_complete())
-    }
-}
 
 /// Whether a collection has rules or validators.
 #[inline]
@@ -135,22 +119,22 @@ impl Writer {
 
     /// Returns the indexes of all membership collections.
     pub fn membership_indexes(&self) -> impl Iterator<Item = MembershipIndex<'_>> {
-        self.memberships
-            .0
+        self.rule_indexes
+            .memberships
             .iter()
             .map(|view| view.open(&self.context))
     }
 
-    /// Builds those indexes if necessary, and returns the rights of an actor.
+    /// Builds the indexes of the rules if necessary, and returns the rights of an actor.
     pub(crate) fn rights<'a>(&'a self, actor: &'a Actor) -> Result<Rights<'a>> {
-        for one in &self.memberships.0 {
-            one.view.build(&self.context)?;
+        for view in self.rule_indexes.all() {
+            view.build(&self.context)?;
         }
         Ok(self.rights_of(actor))
     }
 
     fn rights_of<'a>(&'a self, actor: &'a Actor) -> Rights<'a> {
-        Rights::new(&self.context, &self.memberships.0, actor)
+        Rights::new(&self.context, &self.rule_indexes, actor)
     }
 
     /// Whether the write cannot remove a membership, and need it later.
@@ -178,7 +162,7 @@ impl Writer {
         check_query_count(queries.len())?;
         let snapshot = self.context.store.snapshot()?;
         for query in queries {
-            query.scopes = rights.scopes(&snapshot, &query.collection)?;
+            query.scopes = rights.scopes(&snapshot, Reach::Query(query))?;
         }
         Ok(())
     }

@@ -27,7 +27,7 @@ pub struct User {
 #[derive(Clone, Debug)]
 pub struct Visitor(pub AsyncDatabase);
 
-/// The application's database, without permissions, access rules or validators. It requires no login.
+/// The application's database, without permissions or access rules. Validators run, as for an operator without a user. It requires no login.
 #[derive(Clone, Debug)]
 pub struct Unrestricted(pub AsyncDatabase);
 
@@ -57,7 +57,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Unrestricted {
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self> {
         let handles = Handles::of(parts)?;
-        handles.open(&handles.unrestricted).await.map(Self)
+        let database = handles.open(&handles.unrestricted).await?;
+        Ok(Self(database.as_blocking().with_validators().into_async()))
     }
 }
 

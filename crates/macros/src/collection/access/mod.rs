@@ -1,19 +1,18 @@
 //! Code generation for `#[access(..)]`, `#[membership(..)]` and validators.
 
+mod grants;
+
 use proc_macro2::TokenStream;
-use quote::{quote, quote_spanned};
+use quote::quote;
 use syn::ext::IdentExt;
 use syn::punctuated::Punctuated;
-use syn::{
-    Attribute, BinOp, DeriveInput, Error, Expr, ExprLit, Field, Ident, Lit, Path, Result, Token,
-    Type,
-};
+use syn::{Attribute, DeriveInput, Error, Expr, Field, Ident, Path, Result, Token, Type};
 
 use super::marked_field::marks;
 use crate::arguments::{Once, arguments};
 use crate::definitions::impl_header;
 use crate::fields::is_skipped;
-use crate::syntax::{fields, option_content};
+use crate::syntax::fields;
 
 arguments! {
     "access":
@@ -24,10 +23,8 @@ arguments! {
     create: Once<Expr>,
     update: Once<Expr>,
     delete: Once<Expr>,
+        r#move: Once<Expr>,
 }
-
-const GRANTS: &str = "expected `anyone`, `users`, `member`, `owner`, `user(field)`, `nobody` or a \
-                      role such as `Role::Owner`, joined by `|`";
 
 /// Returns the statements for `define_views`, which follow those of foreign keys, and the items.
 pub fn expand(
@@ -125,6 +122,7 @@ impl Derive<'_> {
             create,
             update,
             delete,
+            r#move,
         } = &arguments;
         if let (Some(members), None) = (members.get(), scope.get()) {
             return Err(Error::new_spanned(
@@ -145,103 +143,36 @@ impl Derive<'_> {
             option(members.get().map(
                 |members| quote!(#core::internal::derive_support::access::members::<#members>()),
             ));
-        let list = |grants: Option<&Expr>, is_read| {
-            let grants = grants
-                .map(|grants| self.grants(grants, &arguments, is_read))
-                .transpose()?;
-            Ok::<_, Error>(quote!(::std::vec![#grants]))
+        let mut parser = grants::Parser {
+            derive: self,
+            arguments: &arguments,
+            parent: None,
         };
-        let [create, update, delete] = writes.map(|grants| list(grants.or(write.get()), false));
-        let (read, create, update, delete) = (list(read.get(), true)?, create?, update?, delete?);
+        let read = parser.list(read.get(), true)?;
+        let [create, update, delete] =
+            writes.map(|grants| parser.list(grants.or(write.get()), false));
+        let (create, update, delete, moves) =
+            (create?, update?, delete?, parser.list(r#move.get(), false)?);
+        if let (Some(moves), None) = (r#move.get(), arguments.scope.get().or(parser.parent)) {
+            return Err(Error::new_spanned(
+                moves,
+                "`move` needs a scope or a parent",
+            ));
+        }
+        let parent = option(parser.parent.map(|name| self.scope(name)).transpose()?);
         Ok(quote! {
             let __rules = #core::internal::catalog::rules::Rules {
                 scope: #scope,
                 members: #members,
+                parent: #parent,
                 read: #read,
                 create: #create,
                 update: #update,
                 delete: #delete,
+                moves: #moves,
             };
             __declaration.rules(__rules);
         })
-    }
-
-    /// Returns the expressions of grants, each with a comma.
-    fn grants(&self, grants: &Expr, arguments: &Arguments, is_read: bool) -> Result<TokenStream> {
-        let (core, members) = (self.core, arguments.members.get());
-        let grant = quote!(#core::internal::catalog::rules::Grant);
-        let problem = match (grants, word(grants).map(Ident::to_string).as_deref()) {
-            (Expr::Group(group), _) => return self.grants(&group.expr, arguments, is_read),
-            (Expr::Binary(either), _) if matches!(either.op, BinOp::BitOr(_)) => {
-                return [&either.left, &either.right]
-                    .into_iter()
-                    .map(|side| self.grants(side, arguments, is_read))
-                    .collect();
-            }
-            (Expr::Call(call), _) if word(&call.func).is_some_and(|name| name == "user") => {
-                match call
-                    .args
-                    .first()
-                    .and_then(word)
-                    .filter(|_| call.args.len() == 1)
-                {
-                    None => "expected one field, as in `user(author)`",
-                    Some(_) if is_read => {
-                        "only the scope decides who reads: make this field the `scope`, with `read \
-                         = owner`"
-                    }
-                    Some(name) => {
-                        return self
-                            .user(name, true)
-                            .map(|column| quote!(#grant::User(#column),));
-                    }
-                }
-            }
-            (_, Some("nobody")) => return Ok(TokenStream::new()),
-            (_, Some("anyone")) => return Ok(quote!(#grant::Anyone,)),
-            (_, Some("users")) => return Ok(quote!(#grant::Users,)),
-            (_, Some("member")) if members.is_none() => {
-                "`member` needs `scope = ..` and `members = ..`; if the scope is a user, write \
-                 `owner`"
-            }
-            (_, Some("owner")) if members.is_some() => {
-                "a scope with `members` has no `owner`: name a role, or `user(field)`"
-            }
-            (_, Some("owner")) if arguments.scope.get().is_none() => {
-                "`owner` needs the field with the user's id: add `scope = ..`"
-            }
-            (_, Some("member" | "owner")) => return Ok(quote!(#grant::Member,)),
-            (_, Some(other)) if other.starts_with(char::is_lowercase) => GRANTS,
-            (
-                Expr::Binary(_)
-                | Expr::Array(_)
-                | Expr::Closure(_)
-                | Expr::Paren(_)
-                | Expr::Unary(_),
-                _,
-            ) => GRANTS,
-            _ if members.is_none() => {
-                "a role needs the collection of memberships: add `members = ..`"
-            }
-            (
-                Expr::Lit(ExprLit {
-                    lit: Lit::Str(text),
-                    ..
-                }),
-                _,
-            ) => {
-                let role = quote_spanned!(text.span()=> ::core::convert::From::from(#text));
-                return Ok(
-                    quote!(#core::internal::derive_support::access::role::<#members>(#role)?,),
-                );
-            }
-            (role, _) => {
-                return Ok(
-                    quote!(#core::internal::derive_support::access::role::<#members>(#role)?,),
-                );
-            }
-        };
-        Err(Error::new_spanned(grants, problem))
     }
 
     /// Returns the statements, and appends the implementations of the marker traits to `items`.
@@ -272,7 +203,7 @@ impl Derive<'_> {
             items.extend(quote!(#header { type #associated = #ty; }));
         }
         let (user, scope) = (self.user(&names[0], false)?, self.scope(&names[1])?);
-        let read = self.reader(&quote!((#(::core::clone::Clone::clone(&__contents.#names)),*)));
+        let read = self.reader(&Vec::from_iter(&names));
         Ok(quote! {
             let (__user, __scope) = (#user, #scope);
             __declaration.membership(__user, __scope, &[#(#texts),*], #read)?;
@@ -303,18 +234,13 @@ impl Derive<'_> {
 
     fn scope(&self, name: &Ident) -> Result<TokenStream> {
         let (ty, text) = (&self.field(name)?.ty, name.unraw().to_string());
-        if option_content(ty).is_some() {
-            return Err(Error::new(
-                name.span(),
-                format!("each document needs a scope: remove the `Option` from `{name}`"),
-            ));
-        }
-        let read = self.reader(&quote!(::core::clone::Clone::clone(&__contents.#name)));
+        let read = self.reader(&[name]);
         Ok(quote!(__declaration.scope::<#ty>(#text, #read)?))
     }
 
-    /// Returns a closure that decodes `__contents`, and evaluates `key`.
-    fn reader(&self, key: &TokenStream) -> TokenStream {
+    /// Returns a closure that decodes contents, and returns these fields as a key.
+    fn reader(&self, names: &[&Ident]) -> TokenStream {
+        let key = quote!((#(::core::clone::Clone::clone(&__contents.#names)),*));
         let core = self.core;
         quote!(
             |__bytes| <Self as #core::schema::SerializedCollection>::deserialize(__bytes)
@@ -343,12 +269,5 @@ impl Derive<'_> {
             }
         };
         Err(Error::new(name.span(), message))
-    }
-}
-
-fn word(expression: &Expr) -> Option<&Ident> {
-    match expression {
-        Expr::Path(path) => path.path.get_ident(),
-        _ => None,
     }
 }

@@ -1,0 +1,103 @@
+//! [`Parent`]: the grants `parent(..)` of a joined collection. Each lookup tests one parent, however many are visible.
+
+use bonsaidb_core::internal::expr::evaluate::{Column, Contents, Predicate};
+use bonsaidb_core::internal::request::query::{FieldKeys, ParentLookup, Query, Scopes};
+
+use super::Joins;
+use crate::query::bind::BoundQuery;
+use crate::query::scope::{is_in_scope, unknown_scope};
+use crate::{Error, Result, user_code};
+
+pub(super) struct Parent {
+    lookup: ParentLookup,
+    column: Column,
+    conditions: Predicate,
+}
+
+impl Parent {
+    pub fn bind(all: &BoundQuery) -> Result<Option<Self>> {
+        let Some(lookup) = all
+            .query
+            .scopes
+            .as_ref()
+            .and_then(|scopes| scopes.parent.clone())
+        else {
+            return Ok(None);
+        };
+        user_code::call("the query", || {
+            Ok::<_, bonsaidb_core::Error>(Some(Self {
+                column: all.evaluator.column(&lookup.path)?,
+                conditions: all
+                    .evaluator
+                    .predicate(&Scopes::any(lookup.branches.clone()).filter())?,
+                lookup,
+            }))
+        })
+    }
+
+    /// Whether its parent makes a document of `all` visible.
+    pub fn admits(
+        &self,
+        joins: &Joins,
+        all: &BoundQuery,
+        id: &[u8],
+        contents: &[u8],
+    ) -> Result<bool> {
+        let (mut evaluator, mut key) = (all.evaluator.clone(), Vec::new());
+        let key = user_code::call("the parent of a document", || {
+            let decoded = evaluator
+                .row(id, Contents::Plain(contents))
+                .key(&self.column, &mut key);
+            Ok::<_, bonsaidb_core::Error>(decoded.map_or_else(
+                |_| evaluator.salvage_key(&self.column, contents),
+                |()| Some(key),
+            ))
+        })?;
+        match key.zip(is_in_scope(&mut evaluator, &self.conditions, id, contents)) {
+            Some((key, true)) => self
+                .column
+                .bare_key(&key)
+                .map_or(Ok(false), |parent| self.is_visible(joins, parent)),
+            Some(_) => Ok(false),
+            None => Err(unknown_scope(&all.query.collection)),
+        }
+    }
+
+    /// Adds the children of one parent to the scopes of a query, if it is visible.
+    pub fn widen(&self, joins: &Joins, query: &mut Query, parent: &[u8]) -> Result<()> {
+        if let Some(scopes) = &mut query.scopes
+            && self.is_visible(joins, parent)?
+        {
+            let test = [FieldKeys::new(
+                self.column.path(),
+                vec![self.column.key_of_id(parent)],
+            )];
+            scopes.branches.extend(
+                self.lookup
+                    .branches
+                    .iter()
+                    .map(|conditions| [&test, &conditions[..]].concat()),
+            );
+        }
+        Ok(())
+    }
+
+    fn is_visible(&self, joins: &Joins, id: &[u8]) -> Result<bool> {
+        let (context, mut is_found) = (
+            joins
+                .context
+                .upgrade()
+                .ok_or(Error::InternalCommunication)?,
+            false,
+        );
+        joins.visit_visible(
+            context.collection(&self.lookup.collection)?,
+            id,
+            &mut |_, _| {
+                is_found = true;
+                Ok(())
+            },
+        )?;
+        Ok(is_found)
+    }
+}

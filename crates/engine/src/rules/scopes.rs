@@ -1,0 +1,328 @@
+//! The [`Scopes`] of a read: one branch for each grant of `read`, with the keys that hold for the actor.
+//!
+//! The keys of `parent(..)` are the visible ones among the parents that a query names. If it names none, they are listed.
+
+use std::collections::BTreeSet;
+use std::ops::Bound::Unbounded;
+
+use bonsaidb_core as core;
+use bonsaidb_core::internal::catalog::rules::{Grant, Group, Rules};
+use bonsaidb_core::internal::expr::evaluate::{Column, Predicate};
+use bonsaidb_core::internal::expr::syntax::{DisplayPath, Filter, Segment};
+use bonsaidb_core::internal::request::query::{Branch, FieldKeys, ParentLookup, Scopes};
+use bonsaidb_core::permissions::bonsai::DocumentAction;
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_store::{Direction, Read};
+
+use super::{Membership, Rights};
+use crate::query::scope::{Reach, points_of};
+use crate::tables::{ABSENT, continue_if};
+use crate::views::{EntryRange, Expired};
+use crate::{Error, Result, user_code};
+
+/// The most documents that a decision lists.
+pub(super) const LISTED_MAX: usize = 10_000;
+
+/// The ids of listed documents. With more than [`LISTED_MAX`], they are incomplete.
+pub(super) type Listed = BTreeSet<Vec<u8>>;
+
+/// Branches, each with its grant.
+pub(super) type Granted<'a> = Vec<(&'a Grant, Branch)>;
+
+impl<'a> Rights<'a> {
+    /// Returns the documents that the actor may read, or `None` for all.
+    pub fn scopes(&self, reader: &dyn Read, reach: Reach<'_>) -> Result<Option<Box<Scopes>>> {
+        let name = reach.collection();
+        let Some(rules) = self.check_read(name, DocumentAction::List)? else {
+            return Ok(None);
+        };
+        if let Some(scope) = rules.scope.as_ref().filter(|_| rules.is_read_by_scope()) {
+            let reads = |one: &Membership| rules.read.iter().any(|grant| one.is_in(&grant.group));
+            let keys = self.scope_keys(reader, rules, &scope.column, &reads)?;
+            return Ok(Some(Box::new(Scopes::any(vec![vec![keys]]))));
+        }
+        let (mut granted, mut scopes) = (self.own_branches(reader, rules)?, Scopes::default());
+        match (rules.parent(), reach) {
+            (Some((column, parent)), Reach::Joined(_, fields))
+                if fields.iter().all(|field| *field == column.path()) =>
+            {
+                scopes.parent = Some(ParentLookup {
+                    collection: parent.clone(),
+                    path: column.path().to_vec(),
+                    branches: parent_grants(rules)
+                        .map(|grant| conditions(grant).collect())
+                        .collect(),
+                });
+            }
+            (_, Reach::Query(query)) => {
+                self.add_parents(reader, (name, rules), &query.filter, &mut granted)?;
+            }
+            _ => self.add_parents(reader, (name, rules), &Filter::TRUE, &mut granted)?,
+        }
+        #[cfg(feature = "search")]
+        if matches!(reach, Reach::Query(query) if query.search.is_some()) {
+            scopes.partitions = Some(self.partitions(reader, (name, rules), &granted)?);
+        }
+        scopes.branches = granted.into_iter().map(|(_, branch)| branch).collect();
+        Ok(Some(Box::new(scopes)))
+    }
+
+    /// Returns the ids of the parents that the matches of a filter can have, if it names them or the matches. Some may be hidden.
+    pub fn named_parents(
+        &self,
+        reader: &dyn Read,
+        name: &CollectionName,
+        filter: &Filter,
+    ) -> Result<Option<Vec<Vec<u8>>>> {
+        let Some((column, _)) = self.rules(name).and_then(Rules::parent) else {
+            return Ok(None);
+        };
+        let predicate = self.bind(name, filter)?;
+        let named = |path| points_of(&predicate, path).filter(|keys| keys.len() <= LISTED_MAX);
+        if let Some(keys) = named(column.path()) {
+            return Ok(Some(
+                keys.iter()
+                    .filter_map(|key| column.bare_key(key))
+                    .map(<[u8]>::to_vec)
+                    .collect(),
+            ));
+        }
+        let parent = |id: &Vec<u8>| {
+            let found = self.visible(reader, name, id);
+            found
+                .map(|found| self.scope_of(name, (id, &found?.contents)))
+                .transpose()
+        };
+        named(&[Segment::Id])
+            .map(|ids| ids.into_iter().filter_map(parent).collect())
+            .transpose()
+    }
+
+    /// Returns the branches that do not depend on a parent.
+    fn own_branches(&self, reader: &dyn Read, rules: &'a Rules) -> Result<Granted<'a>> {
+        let mut granted = Vec::new();
+        for grant in &rules.read {
+            let mut branch = Vec::new();
+            match (&grant.group, self.actor.user(), &rules.scope) {
+                (group, ..) if self.is_always_in(group) => {}
+                (Group::Member | Group::Role(_), Some(_), Some(scope)) => {
+                    branch.push(self.scope_keys(reader, rules, &scope.column, &|one| {
+                        one.is_in(&grant.group)
+                    })?);
+                }
+                (Group::User(column), Some(user), scope) => {
+                    branch.push(FieldKeys::new(
+                        column.path(),
+                        vec![column.key_of_id(&user.to_be_bytes())],
+                    ));
+                    if let Some(scope) = scope.as_ref().filter(|_| rules.members.is_some()) {
+                        let mut test = self.scope_keys(reader, rules, &scope.column, &|_| true)?;
+                        if scope.column.is_optional() {
+                            // The key of `None`, which is the least.
+                            test.keys
+                                .insert(0, vec![0; scope.column.key_length().unwrap_or(1)]);
+                        }
+                        branch.push(test);
+                    }
+                }
+                _ => continue,
+            }
+            branch.extend(conditions(grant));
+            granted.push((grant, branch));
+        }
+        Ok(granted)
+    }
+
+    /// Returns the actor's own scope, or those of its memberships that pass `test`.
+    fn scope_keys(
+        &self,
+        reader: &dyn Read,
+        rules: &Rules,
+        column: &Column,
+        test: &dyn Fn(&Membership) -> bool,
+    ) -> Result<FieldKeys> {
+        let keys = match &rules.members {
+            None => Vec::from_iter(
+                self.actor
+                    .user()
+                    .map(|user| column.key_of_id(&user.to_be_bytes())),
+            ),
+            Some(members) => {
+                self.check_memberships(reader, members)?;
+                let all = self.memberships(reader, members, None)?;
+                all.iter()
+                    .filter(|one| test(one))
+                    .map(|one| column.key_of_id(&one.scope))
+                    .collect()
+            }
+        };
+        Ok(FieldKeys::new(column.path(), keys))
+    }
+
+    /// Adds the branches of `parent(..)`, unless the others have all matches of the filter.
+    fn add_parents(
+        &self,
+        reader: &dyn Read,
+        (name, rules): (&CollectionName, &'a Rules),
+        filter: &Filter,
+        granted: &mut Granted<'a>,
+    ) -> Result<()> {
+        let Some((column, parent)) = rules
+            .parent()
+            .filter(|_| parent_grants(rules).next().is_some())
+        else {
+            return Ok(());
+        };
+        let mut ids = Listed::new();
+        if let Some(named) = self.named_parents(reader, name, filter)? {
+            self.list_named(reader, parent, named.into_iter().map(Ok), &mut ids)?;
+        } else {
+            let own = Scopes::any(granted.iter().map(|(_, branch)| branch.clone()).collect());
+            if self
+                .bind(name, filter)?
+                .implies(&self.bind(name, &own.filter())?)
+            {
+                return Ok(());
+            }
+            self.list_visible(reader, parent, &mut ids)?;
+        }
+        if ids.len() > LISTED_MAX {
+            let field = DisplayPath(column.path());
+            return Err(core::Error::limit_exceeded(format!(
+                "the user sees more than {LISTED_MAX} documents of `{parent}`, so a query of \
+                 `{name}` must name its parents: add a condition such as `{field} == ..`"
+            ))
+            .into());
+        }
+        let test = FieldKeys::new(
+            column.path(),
+            ids.iter().map(|id| column.key_of_id(id)).collect(),
+        );
+        granted.extend(parent_grants(rules).map(|grant| {
+            (
+                grant,
+                [test.clone()]
+                    .into_iter()
+                    .chain(conditions(grant))
+                    .collect(),
+            )
+        }));
+        Ok(())
+    }
+
+    fn list_visible(
+        &self,
+        reader: &dyn Read,
+        name: &CollectionName,
+        ids: &mut Listed,
+    ) -> Result<()> {
+        let Some(rules) = self.read_rules(name) else {
+            return self.list_named(
+                reader,
+                name,
+                keys_of(reader, self.context.collection(name)?.documents)?,
+                ids,
+            );
+        };
+        let mut granted = self.own_branches(reader, rules)?;
+        self.add_parents(reader, (name, rules), &Filter::TRUE, &mut granted)?;
+        granted.iter().try_for_each(|(grant, branch)| {
+            self.list_branch(reader, (name, rules), grant, branch, ids)
+        })
+    }
+
+    /// Lists the documents of a branch, and perhaps other visible ones.
+    pub(super) fn list_branch(
+        &self,
+        reader: &dyn Read,
+        (name, rules): (&CollectionName, &Rules),
+        grant: &Grant,
+        branch: &Branch,
+        ids: &mut Listed,
+    ) -> Result<()> {
+        if let Some(test) = branch.iter().find(|test| test.path == [Segment::Id]) {
+            return self.list_named(reader, name, test.keys.iter().cloned().map(Ok), ids);
+        }
+        let index = grant
+            .index
+            .as_ref()
+            .or_else(|| rules.anchor()?.index.as_ref());
+        let view = index
+            .and_then(|index| self.indexes.listing.get(index))
+            .ok_or(Error::InternalCommunication)?;
+        let (tables, collection, mut key) =
+            (view.tables()?, self.context.collection(name)?, Vec::new());
+        // At most one test has several keys.
+        for run in 0..branch.iter().map(|test| test.keys.len()).product() {
+            let fields: Vec<_> = branch
+                .iter()
+                .map(|test| &test.keys[run % test.keys.len()][..])
+                .collect();
+            let keys = view
+                .definition
+                .as_ref()
+                .and_then(|index| index.key_range(&fields, (Unbounded, Unbounded)));
+            let Some(range) = keys.map(|keys| EntryRange::of_range(&keys.map(Into::into))) else {
+                continue;
+            };
+            reader
+                .range(tables.entries, range.bounds(), Direction::Ascending)?
+                .visit_all(|row, value| {
+                    let id = view.split_entry(row, value?, &mut key)?;
+                    if !Expired::is_expired(collection, reader, id)? {
+                        ids.insert(id.to_vec());
+                    }
+                    Ok::<_, Error>(continue_if(ids.len() <= LISTED_MAX))
+                })?;
+        }
+        self.list_named(reader, name, keys_of(reader, tables.skipped)?, ids)
+    }
+
+    fn list_named(
+        &self,
+        reader: &dyn Read,
+        name: &CollectionName,
+        named: impl IntoIterator<Item = Result<Vec<u8>>>,
+        ids: &mut Listed,
+    ) -> Result<()> {
+        for id in named {
+            let id = id?;
+            if ids.len() > LISTED_MAX {
+                break;
+            } else if self.visible(reader, name, &id)?.is_some() {
+                ids.insert(id);
+            }
+        }
+        Ok(())
+    }
+
+    fn bind(&self, name: &CollectionName, filter: &Filter) -> Result<Predicate> {
+        user_code::call("the query", || {
+            self.context.schematic.evaluator(name)?.predicate(filter)
+        })
+    }
+}
+
+fn parent_grants(rules: &Rules) -> impl Iterator<Item = &Grant> {
+    rules
+        .read
+        .iter()
+        .filter(|grant| matches!(grant.group, Group::ParentReaders))
+}
+
+fn conditions(grant: &Grant) -> impl Iterator<Item = FieldKeys> {
+    grant
+        .when
+        .iter()
+        .map(|(column, key)| FieldKeys::new(column.path(), vec![key.clone()]))
+}
+
+fn keys_of(
+    reader: &dyn Read,
+    table: bonsaidb_store::TableId,
+) -> Result<impl Iterator<Item = Result<Vec<u8>>>> {
+    let rows = (table != ABSENT)
+        .then(|| reader.range_from(table, &[]))
+        .transpose()?;
+    Ok(rows.into_iter().flatten().map(|row| Ok(row?.0)))
+}

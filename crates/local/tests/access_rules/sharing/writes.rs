@@ -1,0 +1,145 @@
+//! Moves, the writes of children, and the live queries and closures that see them.
+
+use std::time::Duration;
+
+use bonsaidb_core::find::Findable;
+use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_core::search::Searchable;
+use bonsaidb_core::transaction::Transact;
+use bonsaidb_core::{Error, Result};
+use bonsaidb_local::Database;
+
+use super::super::fixture::{self, fails};
+use super::{ANN, BOB, Comment, Member, Recipe, comment, open};
+
+fn soup(public: bool) -> Recipe {
+    Recipe {
+        title: "soup".into(),
+        author: ANN,
+        public,
+        ..Recipe::default()
+    }
+}
+
+fn publish(db: &Database, public: bool) {
+    assert_eq!(
+        Recipe::find(db).update(|r| r.public.set(public)).unwrap(),
+        1
+    );
+}
+
+#[test]
+fn a_move_needs_the_grant_in_both_scopes_and_takes_the_children_along() -> Result<()> {
+    let [db, ann, bob, _] = open();
+    Member::push_all(
+        [(ANN, 1), (BOB, 1), (BOB, 2)].map(|(user, home)| Member { user, home }),
+        &db,
+    )?;
+    soup(false).push_into(&ann)?;
+    comment(1, ANN).push_into(&ann)?;
+    fails(comment(1, BOB).push_into(&bob), "ReferenceNotFound");
+    let move_to = |db, home| Recipe::find(db).update(|r| r.home.set(home));
+    fails(move_to(&ann, Some(2)), "PermissionDenied");
+    assert_eq!(Comment::find(&bob).count()?, 0);
+    move_to(&ann, Some(1))?;
+    assert_eq!(Comment::find(&bob).count()?, 1);
+    fails(move_to(&bob, Some(2)), "PermissionDenied");
+    move_to(&ann, None)?;
+    assert!(Comment::get(&1, &bob)?.is_none());
+
+    soup(false).push_into(&ann)?;
+    fails(
+        comment(2, ANN).overwrite_into(&1, &ann),
+        "cannot be changed",
+    );
+    Ok(())
+}
+
+#[test]
+fn who_may_update_the_parent_deletes_its_children() -> Result<()> {
+    let [_, ann, bob, visitor] = open();
+    soup(true).push_into(&ann)?;
+    let (hers, his) = (
+        comment(1, ANN).push_into(&ann)?,
+        comment(1, BOB).push_into(&bob)?,
+    );
+    fails(hers.delete(&bob), "PermissionDenied");
+    fails(his.delete(&visitor), "PermissionDenied");
+    his.delete(&ann)
+}
+
+#[test]
+fn live_queries_and_searches_follow_a_publication() -> Result<()> {
+    let [_, ann, _, visitor] = open();
+    soup(false).push_into(&ann)?;
+    comment(1, ANN).push_into(&ann)?;
+    let all = Comment::find(&visitor);
+    let mut lists = [all.clone().watch(), all.filter(|c| c.recipe.eq(1)).watch()];
+    for public in [false, true, false] {
+        publish(&ann, public);
+        for list in &mut lists {
+            assert_eq!(
+                list.next_timeout(Duration::from_secs(20))?.unwrap().len(),
+                usize::from(public)
+            );
+        }
+        assert_eq!(Recipe::search(&visitor, "soup").count()?, u64::from(public));
+    }
+    Ok(())
+}
+
+#[test]
+fn a_closure_runs_again_if_a_parent_was_hidden_meanwhile() -> Result<()> {
+    let [_, ann, bob, _] = open();
+    soup(true).push_into(&ann)?;
+    comment(1, ANN).push_into(&ann)?;
+    let count = bob.transact(|tx| {
+        let count = Comment::find(tx).count()?;
+        std::thread::scope(|threads| drop(threads.spawn(|| publish(&ann, false))));
+        Recipe {
+            author: BOB,
+            ..soup(false)
+        }
+        .push_into(tx)?;
+        Ok::<_, Error>(count)
+    });
+    assert_eq!(count?, 0);
+    Ok(())
+}
+
+#[test]
+fn many_parents_need_a_condition_or_a_join() -> Result<()> {
+    let [db, _, bob, _] = open();
+    Recipe::push_all(vec![soup(true); 10_001], &db)?;
+    comment(1, BOB).push_into(&bob)?;
+    fails(Comment::find(&bob).count(), "must name its parents");
+    assert_eq!(Comment::find(&bob).filter(|c| c.recipe.eq(1)).count()?, 1);
+    assert_eq!(Comment::find(&bob).filter(|c| c.author.eq(BOB)).count()?, 1);
+    let counts = Recipe::find(&bob)
+        .limit(2)
+        .select(|r| r.referrers::<Comment>(|c| c.recipe).count());
+    assert_eq!(counts.rows()?, [1, 0]);
+    Ok(())
+}
+
+#[test]
+fn a_handle_with_validators_skips_only_the_rules() {
+    let [db, _, _, eve] = fixture::open();
+    let checked = db.with_validators();
+    assert_eq!(fixture::Issue::find(&checked).count().unwrap(), 2);
+    fails(
+        fixture::issue(1, "").push_into(&checked),
+        "must not be empty",
+    );
+    let permissions = bonsaidb_core::connection::HasSession::session(&eve)
+        .unwrap()
+        .permissions
+        .clone();
+    let eve = fixture::session(&checked, fixture::EVE, permissions);
+    assert_eq!(
+        fixture::Issue::find(&eve.with_validators())
+            .count()
+            .unwrap(),
+        1
+    );
+}
