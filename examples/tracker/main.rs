@@ -131,6 +131,6 @@ struct Tracker;
 fn main() -> std::process::ExitCode {
     App::<Tracker>::new("tracker")
         .sign_up(SignUp::with_profile::<Profile>())
-        .static_files(embed!("page": "index.html", "style.css", "main.js", "api.js", "dom.js"))
+        .static_files(embed!("page"))
         .run()
 }

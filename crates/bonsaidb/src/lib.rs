@@ -113,10 +113,11 @@
 //! | `websockets` | WebSockets for `server` and `client` |
 //! | `http` | the module `http`: the JSON API, the console and metrics. With `cli` and `client`, the module `app`. Turns on `server` |
 //! | `smtp` | with `http`: mail to end users by SMTP |
+//! | `oidc`, `thumbnails` | with `http`: logins by `OpenID` Connect; smaller copies of attached images |
 //! | `hyper` | with `server` and `websockets`: `upgrade_websocket` for your own HTTP server |
 //! | `acme`, `pem` | with `server`: certificates by ACME, and from PEM files |
 //! | `local-full`, `server-full`, `client-full` | that module with its options, without `cluster` |
-//! | `full` | everything but `keystorage-s3`, `sqlite` and the keys of other crates |
+//! | `full` | everything but `keystorage-s3`, `oidc`, `sqlite`, `thumbnails` and the keys of other crates |
 //!
 
 // Some links lead to modules of features that are off.

@@ -17,7 +17,7 @@ pub struct ProtocolVersions {
 
 impl ProtocolVersions {
     /// The versions of this build.
-    pub const SUPPORTED: Self = Self { min: 16, max: 16 };
+    pub const SUPPORTED: Self = Self { min: 17, max: 17 };
 
     /// Returns the highest version in both ranges.
     pub(crate) fn negotiate(self, other: Self) -> Option<u16> {

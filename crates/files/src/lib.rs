@@ -64,7 +64,9 @@ mod truncate;
 
 pub use bonsaidb_macros::FileConfig;
 
-pub use self::attachments::{Attached, Attachment, Attachments, Upload};
+pub use self::attachments::{
+    AnyType, Attached, Attachment, Attachments, Images, MediaTypes, Photos, Upload,
+};
 pub use self::config::{FileConfig, FilesSchema};
 pub use self::error::Error;
 pub use self::layout::BonsaiFiles;

@@ -2,15 +2,29 @@
 
 const find = (selector, within = document) => within.querySelector(selector);
 const fragment = new URLSearchParams(location.hash.slice(1));
-const route = ["reset", "verify", "email"].find((name) => fragment.has(name)) ?? "forgot";
+const route = ["reset", "verify", "email", "problem"].find((name) => fragment.has(name)) ?? "forgot";
 const section = find(`#${route}`);
 const form = find("form", section);
 
 section.hidden = false;
 document.title = find("h1", section).textContent;
-find("[readonly]", form)?.setAttribute("value", fragment.get("user") ?? "");
-find("[name]", form).focus();
+find("[readonly]", section)?.setAttribute("value", fragment.get("user") ?? "");
+find("[name]", section)?.focus();
 addEventListener("hashchange", () => location.reload());
+
+const PROBLEMS = new Map([
+  ["email-taken", "An account has this address already. Log in to it with its password, and link the provider there."],
+  ["identity-taken", "This login belongs to another account already."],
+  ["login-expired", "It has taken too long, or has begun in another tab or browser. Try again."],
+  ["provider-refused", "It was cancelled at the provider."],
+  ["sign-up-closed", "This site accepts no new users."],
+  ["suspended", "This account is suspended."],
+  ["too-many-requests", "There were too many attempts. Try again in an hour."],
+]);
+if (route === "problem") {
+  find("[role=alert]").textContent = PROBLEMS.get(fragment.get(route)) ?? "Try again later. The log of the server has the reason.";
+  find("#home").hidden = false;
+}
 
 async function send() {
   const body = Object.fromEntries(new FormData(form));
@@ -22,7 +36,7 @@ async function send() {
   throw new Error(problem.detail.replaceAll("`", ""));
 }
 
-form.addEventListener("submit", async (event) => {
+form?.addEventListener("submit", async (event) => {
   event.preventDefault();
   const [button, alert] = [find("button", form), find("[role=alert]")];
   button.disabled = true;

@@ -89,7 +89,7 @@ export function liveSwitch(turned) {
   const element = choice("Live", { role: "switch", checked: localStorage.getItem(STORAGE_KEY) !== "off", change });
   const [box, label] = element.children;
   const report = (state, problem) => {
-    label.textContent = { live: "Live", lost: "Connecting…", off: "Not live" }[state];
+    label.textContent = { live: "Live", reconnecting: "Connecting…", failed: "Not live" }[state];
     element.title = problem?.message ?? HINT;
   };
   report("live");

@@ -6,7 +6,7 @@ import { keyText } from "./format.js";
 import { address, go } from "./router.js";
 
 const EVENTS_MAX = 500;
-const STATES = { live: "Listening. Events appear here.", lost: "Connecting…", off: "The connection has ended." };
+const STATES = { live: "Listening. Events appear here.", reconnecting: "Connecting…", failed: "The connection has ended." };
 
 export default function livePage() {
   const choices = h("div", { class: "panel" });
@@ -74,9 +74,7 @@ export default function livePage() {
       showChoices(collections);
       showPublish();
       if (!query.size) return fill(status, "Choose what to follow.");
-      // After a pause, resume from the last transaction shown.
-      const to = (last) => target(["db", database, "events"], [...query, ...(last ? [["after", last]] : [])]);
-      stop = follow(to, take, (state, problem) => fill(status, problem?.message ?? STATES[state]));
+      stop = follow(target(["db", database, "events"], query), take, (state, problem) => fill(status, problem?.message ?? STATES[state]));
     },
     leave() {
       wanted = undefined;

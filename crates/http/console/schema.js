@@ -1,5 +1,5 @@
 // The steps of a database, and the differences between its data and the types of the server.
-import { VIEWER, get, target, url } from "./api.js";
+import { VIEWER, get, target, connection } from "./api.js";
 import { button, dialog, h, table } from "./dom.js";
 import { long } from "./format.js";
 
@@ -29,7 +29,7 @@ export async function showSchema(database) {
 
 /** A button for that dialog, if something needs attention. A user who may not know is not asked to log in. */
 export async function schemaNotice(database) {
-  const response = !VIEWER && (await fetch(url(route(database))).catch(() => undefined));
+  const response = !VIEWER && (await connection.request("GET", route(database)).catch(() => undefined));
   if (!response?.ok) return undefined;
   const { steps, changes } = await response.json();
   const has = (wanted) => steps.some(({ state }) => state === wanted);

@@ -30,12 +30,15 @@ mod setup;
 mod state;
 mod tasks;
 mod tickets;
+mod typescript;
 
 #[cfg(feature = "smtp")]
 pub use end_users::Smtp;
-pub use end_users::{EndUsersExt, Mail, MailError, MailPurpose, Mailer, Orphans, SignUp};
+#[cfg(feature = "oidc")]
+pub use end_users::oidc::{Claims, Provider};
+pub use end_users::{Accounts, EndUsersExt, Mail, MailError, MailPurpose, Mailer, Orphans, SignUp};
 pub use problem::Problem;
-pub use service::{Http, HttpBody, HttpExt, TrustedProxies, Unrestricted, User, Visitor};
+pub use service::{Http, HttpBody, HttpExt, LogIn, TrustedProxies, Unrestricted, User, Visitor};
 
 /// What BonsaiDb's own crates need. It is not part of the API, and may change in any release.
 #[doc(hidden)]

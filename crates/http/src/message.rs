@@ -117,6 +117,13 @@ impl Request {
             .is_some_and(|kind| is_type(kind, NDJSON))
     }
 
+    /// Whether the body is a form with files.
+    #[cfg(feature = "files")]
+    pub(crate) fn is_form(&self) -> bool {
+        self.header("content-type")
+            .is_some_and(|kind| is_type(kind, "multipart/form-data"))
+    }
+
     /// Whether the client accepts NDJSON.
     pub(crate) fn accepts_ndjson(&self) -> bool {
         self.accepts(NDJSON)

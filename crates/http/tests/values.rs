@@ -483,7 +483,9 @@ async fn typed_headers_documents_and_pages_have_the_json_of_the_routes() {
             &format!("docs/prices/{id}"),
             r#"{"amount": 7}"#,
         );
-        let written = fixture.json(put).await;
+        let written = fixture
+            .json(put.with_header("prefer", "return=minimal"))
+            .await;
         let header: CollectionHeader<u64> =
             Cents::get_async(&id, db).await.unwrap().unwrap().header;
         assert_has_json(&header, &written);

@@ -172,6 +172,32 @@ impl Drop for Node {
     }
 }
 
+/// Another server, which ends with the test.
+pub struct Helper(Child);
+
+impl Helper {
+    pub fn listening(command: &mut Command, address: SocketAddr) -> Self {
+        let mut helper = Self(
+            command
+                .stdout(Stdio::null())
+                .stderr(Stdio::null())
+                .spawn()
+                .unwrap(),
+        );
+        wait(|| {
+            assert_eq!(helper.0.try_wait().unwrap(), None, "{command:?}");
+            TcpStream::connect(address).ok()
+        });
+        helper
+    }
+}
+
+impl Drop for Helper {
+    fn drop(&mut self) {
+        let _ = self.0.kill().and_then(|()| self.0.wait()); // It may have ended.
+    }
+}
+
 pub struct Response {
     pub status: u16,
     head: String,

@@ -1,75 +1,23 @@
-//! A browser test of the issue tracker, with two users of different teams. Each has a Chromium, and so its own cookies.
+//! A browser test of the issue tracker, with two users of different teams.
 
 use anyhow::Result;
-use bonsaidb_browser::{Chromium, Tab};
-use serde_json::Value;
 
 use super::node::Node;
+use super::person::{MARKUP, Person};
 use super::tracker::tracker;
 
-/// Markup that must appear as text.
-const MARKUP: &str = "<img src=x onerror=alert(1)>";
 const ISSUES: &str = ".issues a";
 const TEAMS: &str = ".teams a";
 
-struct Person(Chromium, Tab);
-
 impl Person {
     async fn found_team(node: &Node, name: &str, team: &str) -> Result<Self> {
-        let mut browser = Chromium::start().await?;
-        let tab = browser.open(&format!("http://{}/", node.address)).await?;
-        let mut person = Self(browser, tab);
-        person.click("Create an account").await?;
-        person.enter("username", name).await?;
-        person.enter("password", "a tree in a pot").await?;
-        person.click("Sign up").await?;
+        let mut person = Self::at(&format!("http://{}/", node.address)).await?;
+        person.sign_up(name).await?;
         person.see("h1", &["No team yet"]).await?;
         person.enter("name", team).await?;
         person.click("Create").await?;
         person.see("h1, .teams a", &[team, team]).await?;
         Ok(person)
-    }
-
-    async fn evaluate(&mut self, script: &str) -> Result<Value> {
-        self.0.evaluate(&self.1, script).await
-    }
-
-    /// Runs `action` on a visible element as soon as there is one. Live updates move elements, so it uses no coordinates.
-    async fn with(&mut self, condition: &str, action: &str) -> Result<()> {
-        let script = format!(
-            "[...document.querySelectorAll('a, button, [name]')].some(one => \
-             one.checkVisibility() && !one.disabled && {condition} && ({action}, true))"
-        );
-        self.0.expect(&self.1, &script, true).await
-    }
-
-    async fn click(&mut self, text: &str) -> Result<()> {
-        self.with(&format!("one.textContent == {text:?}"), "one.click()")
-            .await
-    }
-
-    async fn enter(&mut self, name: &str, text: &str) -> Result<()> {
-        self.with(
-            &format!("one.name == {name:?}"),
-            "one.focus(), one.select()",
-        )
-        .await?;
-        self.0.type_text(&self.1, text).await
-    }
-
-    async fn choose(&mut self, name: &str, value: &str) -> Result<()> {
-        let action = format!(
-            "one.value = {value:?}, ['input', 'change'].map(kind => one.dispatchEvent(new \
-             Event(kind, {{ bubbles: true }})))"
-        );
-        self.with(&format!("one.name == {name:?}"), &action).await
-    }
-
-    /// Waits until the elements of `selector` have exactly these texts.
-    async fn see(&mut self, selector: &str, texts: &[&str]) -> Result<()> {
-        let found =
-            format!("[...document.querySelectorAll({selector:?})].map(one => one.textContent)");
-        self.0.expect(&self.1, &found, texts).await
     }
 
     async fn report(&mut self, title: &str) -> Result<()> {
@@ -85,24 +33,6 @@ impl Person {
         self.click("Members").await?;
         self.enter("member", name).await?;
         self.click("Add member").await
-    }
-
-    /// Returns the body of a response, or its status if that is an error.
-    async fn fetch(&mut self, url: &Value) -> Result<Value> {
-        self.evaluate(&format!(
-            "fetch({url}).then(one => one.ok ? one.text() : one.status)"
-        ))
-        .await
-    }
-
-    /// Checks that the page has no error and no injected element, and that it is accessible.
-    async fn audit(&mut self) -> Result<()> {
-        self.see("#problem, img", &[""]).await?;
-        self.evaluate(&(std::fs::read_to_string(std::env::var("BONSAIDB_AXE")?)? + ";0"))
-            .await?;
-        let faults = "axe.run().then(({ violations }) => violations.map(one => one.id + \
-                      one.nodes[0].html).join())";
-        self.0.expect(&self.1, faults, "").await
     }
 }
 

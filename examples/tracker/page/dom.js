@@ -8,20 +8,14 @@ export function h(selector, properties, ...children) {
   return fill(element, ...children);
 }
 
-/** Replaces the children of an element by elements, texts, promises of texts, and lists of those. */
+/** Replaces the children of an element by elements, texts, and lists of those. */
 export function fill(element, ...children) {
-  const toNode = (child) => {
-    if (!(child instanceof Promise)) return child;
-    const node = new Text();
-    child.then((text) => (node.data = text));
-    return node;
-  };
-  element.replaceChildren(...children.flat(2).filter(Boolean).map(toNode));
+  element.replaceChildren(...children.flat(2).filter(Boolean));
   return element;
 }
 
 export function report(problem) {
-  fill(document.querySelector("#problem"), problem?.detail ?? problem?.message);
+  fill(document.querySelector("#problem"), problem?.message);
 }
 
 /** Returns an event handler that shows the problem of `action`. */
@@ -49,7 +43,7 @@ export function form(style, label, fields, submit) {
       element.reset();
       fill(refusal);
     } catch (problem) {
-      fill(refusal, problem.detail ?? problem.message);
+      fill(refusal, problem.message);
       element.elements[problem.field]?.focus();
     }
     submitter.disabled = false;

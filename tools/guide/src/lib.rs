@@ -49,6 +49,8 @@ chapters! {
     Access "access.md"
     Backups "../operations/backups.md"
     Applications "applications.md"
+    JavaScript "javascript.md"
+    Sharing "sharing.md"
     Browser "browser.md"
     Clients "clients.md"
     Concepts "concepts.md"

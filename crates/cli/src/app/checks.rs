@@ -26,9 +26,7 @@ pub fn check_routes(router: &Router) -> Result<()> {
 /// Describes the collections and search indexes that users cannot use.
 pub fn schema_warnings(schematic: &Schematic) -> Vec<String> {
     let is_internal = |name: &CollectionName| {
-        let mut attachments = schematic.attachments().iter();
-        name.authority == "bonsaidb".into()
-            || attachments.any(|one| one.entries == *name || one.chunks == *name)
+        name.authority == "bonsaidb".into() || schematic.holds_attachments(name)
     };
     let own = schematic.collections().filter(|name| !is_internal(name));
     own.filter_map(|name| warning(schematic, name)).collect()

@@ -13,10 +13,14 @@ use anyhow::Result;
 use axum::Router;
 use bonsaidb_core::api::Api;
 use bonsaidb_core::async_trait::async_trait;
+#[doc(hidden)]
+pub use bonsaidb_core::internal::embed_folder;
 use bonsaidb_core::schema::Schema;
 pub use bonsaidb_http::Problem;
+pub use bonsaidb_http::{Accounts, LogIn, SignUp, Unrestricted, User, Visitor};
+#[cfg(feature = "oidc")]
+pub use bonsaidb_http::{Claims, Provider};
 use bonsaidb_http::{EndUsersExt, Http, HttpExt};
-pub use bonsaidb_http::{SignUp, Unrestricted, User, Visitor};
 use bonsaidb_local::{AsyncDatabase, StorageNonBlocking};
 use bonsaidb_server::api::Handler;
 use bonsaidb_server::{Server, ServerConfiguration};
@@ -87,7 +91,12 @@ impl<S: Schema> App<S> {
         self
     }
 
-    /// Adds routes, which may use the extractors [`User`], [`Visitor`] and [`Unrestricted`], and fail with a [`Problem`].
+    /// Returns the accounts of end users, for a [task](Self::task) that sends mail. They work once `serve` has started.
+    pub fn accounts(&self) -> Accounts {
+        self.parts.accounts.clone()
+    }
+
+    /// Adds routes, which may use the extractors [`User`], [`Visitor`], [`Unrestricted`] and [`Accounts`], and fail with a [`Problem`].
     ///
     /// They get every request but those for `/api` and `/admin` with all paths below them, `/metrics`, `/livez`,
     /// `/readyz`, and WebSockets at `/`. `serve` refuses routes at the reserved paths. Several routers are [merged](Router::merge).
@@ -102,7 +111,7 @@ impl<S: Schema> App<S> {
         self
     }
 
-    /// Adds a background task of `serve`, which gets the unrestricted database. The log calls it `name`.
+    /// Adds a background task of `serve`, which gets the database without access rules, but with validators. The log calls it `name`.
     ///
     /// In a cluster it runs on the leader. It starts when a node becomes the leader, and its future is dropped when the
     /// node stops leading or shuts down. Its handle is fenced: once a later leader has started the task, the old handle's writes of
@@ -174,6 +183,7 @@ struct Parts {
     database: String,
     warnings: Vec<String>,
     sign_up: Option<SignUp>,
+    accounts: Accounts,
     steps: Vec<Step>,
     router: Option<Router>,
     files: Vec<StaticFiles>,
@@ -196,6 +206,7 @@ impl Additions for Parts {
                     .await?)
             };
             server.state().retry_until_available(enable).await?;
+            self.accounts.bind(&server.accounts()?);
         }
         for step in &self.steps {
             let failed =

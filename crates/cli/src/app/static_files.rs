@@ -20,14 +20,14 @@ use tower_http::services::ServeDir;
 /// A longer file in a folder is not hashed for each request, but known by its length and its time.
 const HASHED_BYTES_MAX: u64 = 16 << 20;
 
-/// Returns [`StaticFiles`](crate::app::StaticFiles) that are compiled into the program:
-/// `embed!("page": "index.html", "css/main.css")`. The folder is relative to the calling source file.
+/// Returns [`StaticFiles`](crate::app::StaticFiles) that are compiled into the program: all below a folder, as in `embed!("../dist")`.
+///
+/// The folder is relative to the calling source file. Names that begin with a dot are left out, except for `.well-known`. Cargo
+/// compiles the program again when one of the files changes, but not when one is only added.
 #[macro_export]
 macro_rules! embed {
-    ($folder:literal: $($name:literal),+ $(,)?) => {
-        $crate::app::StaticFiles::embedded([
-            $(($name, ::std::include_bytes!(::std::concat!($folder, "/", $name)).as_slice())),+
-        ])
+    ($folder:literal) => {
+        $crate::app::StaticFiles::embedded($crate::app::embed_folder!($folder))
     };
 }
 

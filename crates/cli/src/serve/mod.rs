@@ -4,6 +4,8 @@ mod backups;
 mod console;
 #[cfg(feature = "smtp")]
 mod mail;
+#[cfg(feature = "oidc")]
+mod providers;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -112,6 +114,9 @@ struct Options {
     #[cfg(feature = "smtp")]
     #[command(flatten)]
     mail: mail::MailOptions,
+    #[cfg(feature = "oidc")]
+    #[command(flatten)]
+    providers: providers::ProviderOptions,
     /// The backup schedule.
     #[command(flatten)]
     backups: Backups,
@@ -134,6 +139,8 @@ impl Extension for Options {
         }
         #[cfg(feature = "smtp")]
         self.mail.apply(serve, server)?;
+        #[cfg(feature = "oidc")]
+        self.providers.apply(server)?;
         server.http().check_mailer()?;
         let origins = self.allow_origin.iter();
         let mut http = origins.fold(server.http(), Http::allow_origin);

@@ -15,6 +15,18 @@ pub struct AttachmentDefinition {
     pub bytes_max: u64,
     /// The most files of one document.
     pub count_max: u32,
+    /// The allowed media types, such as `image/png` or `audio/*`. Without any, all are.
+    pub media_types: &'static [&'static str],
+}
+
+impl super::Schematic {
+    /// Whether a collection has the entries or the chunks of attachments.
+    #[doc(hidden)]
+    pub fn holds_attachments(&self, name: &CollectionName) -> bool {
+        self.attachments()
+            .iter()
+            .any(|one| one.entries == *name || one.chunks == *name)
+    }
 }
 
 /// Closes the attachments of collections with rules to restricted sessions, whatever their permissions are.

@@ -8,6 +8,8 @@
 //! revision counter of each update or overwrite (varint). The result of a modification or an upsert is in Pot, after its
 //! length (varint). The key-value outputs follow, in Pot. The outcome of a view deletion is its count (varint).
 //!
+//! The token [of a request](WriteToken::of_request) has the checksum 0, and all results in Pot.
+//!
 //! The conflict of a closure transaction is recorded too, as is any refused retry in a cluster: with
 //! an inverted checksum and the error in Pot as its outcome.
 //!
@@ -55,6 +57,10 @@ pub(crate) struct IdempotentWrite<'t> {
     pub is_rewritten: bool,
 }
 
+fn is_of_request(token: &WriteToken, write: &Write) -> bool {
+    token.is_of_request() && write.keys.is_none() && write.view_deletion.is_none()
+}
+
 impl<'t> IdempotentWrite<'t> {
     pub fn new(table: TableId, token: &'t WriteToken, write: &'t Write) -> Self {
         Self {
@@ -62,7 +68,11 @@ impl<'t> IdempotentWrite<'t> {
             key: slot_key(token),
             token,
             write,
-            checksum: checksum(write),
+            checksum: if is_of_request(token, write) {
+                0
+            } else {
+                checksum(write)
+            },
             previous_overflow: 0,
             is_rewritten: (write.operations.iter())
                 .any(|one| matches!(one.command, Command::Save { .. })),
@@ -97,6 +107,12 @@ impl<'t> IdempotentWrite<'t> {
             }
             return Err(Error::Core(serialization::from_slice(&outcome)?));
         }
+        if is_of_request(self.token, self.write) {
+            return Ok(Some(Applied {
+                documents: serialization::from_slice(&outcome)?,
+                keys: OneOrMany::default(),
+            }));
+        }
         let mut rest = &outcome[..];
         if self.write.view_deletion.is_some() {
             return Ok(Some(Applied::deleted(
@@ -129,6 +145,10 @@ impl<'t> IdempotentWrite<'t> {
     ) -> Result<()> {
         if self.write.view_deletion.is_some() {
             self.record_count(plan, results.len() as u64);
+            return Ok(());
+        }
+        if is_of_request(self.token, self.write) {
+            self.put(plan, self.checksum, &serialization::to_vec(&results)?);
             return Ok(());
         }
         let mut outcome = encode(&self.write.operations, results)?;

@@ -21,6 +21,8 @@ pub struct Actor {
     pub is_operator: bool,
     /// Whether it is a sign-up, which inserts its profile without a `create` grant.
     pub creates_profile: bool,
+    /// Whether it is a form, which inserts the attachments of its document.
+    pub attaches: bool,
     /// Set if it has limits.
     pub quota: Option<crate::usage::Quota>,
     /// In a sharded database, the memberships of the user in each membership collection.
@@ -44,17 +46,17 @@ impl Actor {
 
     /// Returns the actor of a session in a database, under the rules.
     pub fn of(session: &Session, database: &str) -> Self {
+        let has = |action| {
+            session.id.is_none() && session.allowed_to(database_resource_name(database), &action)
+        };
         Self {
             identity: match &session.authentication {
                 SessionAuthentication::Identity(identity) => Some(Arc::clone(identity)),
                 _ => None,
             },
             is_operator: false,
-            creates_profile: session.id.is_none()
-                && session.allowed_to(
-                    database_resource_name(database),
-                    &access::AccessAction::CreateProfile,
-                ),
+            creates_profile: has(access::AccessAction::CreateProfile),
+            attaches: has(access::AccessAction::Attach),
             memberships: None,
             quota: None,
             ruled: Vec::new(),

@@ -13,7 +13,7 @@ mod grants;
 mod hints;
 mod memberships;
 #[cfg(feature = "search")]
-pub(crate) mod partitions;
+mod partitions;
 mod rights;
 mod scopes;
 mod view_keys;

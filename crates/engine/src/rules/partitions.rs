@@ -1,12 +1,10 @@
-//! The partitions of a search index under rules in which more than the scope decides who reads.
-//!
-//! The documents of a partition have the same readers, so the statistics of a search come from visible documents only. Its key has the
-//! set of conditions that hold, the scope or the parent, and the users that grants name. It omits what makes no difference: all
-//! public documents share a partition.
+//! The partitions of a search index that an actor may read.
 
 use bonsaidb_core as core;
-use bonsaidb_core::internal::catalog::rules::{Grant, Group, Rules};
-use bonsaidb_core::internal::expr::evaluate::Column;
+use bonsaidb_core::internal::catalog::rules::partitions::{
+    conditional, holding, is_public, partition_of,
+};
+use bonsaidb_core::internal::catalog::rules::{Grant, Rules};
 use bonsaidb_core::internal::value::append_sort_key;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::Read;
@@ -14,39 +12,6 @@ use bonsaidb_store::Read;
 use super::Rights;
 use super::scopes::{Granted, LISTED_MAX, Listed};
 use crate::Result;
-
-/// Returns the partition of the document whose fields `key` reads.
-pub fn partition_of<E>(
-    rules: &Rules,
-    mut key: impl FnMut(&Column) -> Result<Vec<u8>, E>,
-) -> Result<Vec<u8>, E> {
-    let mut set = 0;
-    for (bit, grant) in conditional(rules).enumerate() {
-        let mut holds = true;
-        for (column, wanted) in &grant.when {
-            holds &= key(column)? == *wanted;
-        }
-        set |= u8::from(holds) << bit;
-    }
-    let mut partition = vec![set];
-    if is_public(rules, set) {
-        return Ok(partition);
-    }
-    if let Some(field) = rules.anchor() {
-        let anchor = key(&field.column)?;
-        append_sort_key(&mut partition, &anchor, false);
-        if rules.members.is_some()
-            && field.column.bare_key(&anchor).is_some()
-            && holding(rules, set).any(|grant| matches!(grant.group, Group::Member))
-        {
-            return Ok(partition);
-        }
-    }
-    for column in holding(rules, set).filter_map(Grant::user) {
-        append_sort_key(&mut partition, &key(column)?, false);
-    }
-    Ok(partition)
-}
 
 impl Rights<'_> {
     /// Returns the prefixes of the partitions of these branches. None begins with another.
@@ -98,32 +63,6 @@ impl Rights<'_> {
         prefixes.dedup_by(|later, kept| later.starts_with(kept));
         Ok(prefixes)
     }
-}
-
-fn conditional(rules: &Rules) -> impl Iterator<Item = &Grant> {
-    rules.read.iter().filter(|grant| !grant.when.is_empty())
-}
-
-/// Returns the grants whose conditions hold. `set` has a bit for each one that has any.
-fn holding(rules: &Rules, set: u8) -> impl Iterator<Item = &Grant> {
-    let chosen = conditional(rules)
-        .enumerate()
-        .filter(move |(bit, _)| set >> bit & 1 == 1);
-    rules
-        .read
-        .iter()
-        .filter(|grant| grant.when.is_empty())
-        .chain(chosen.map(|(_, grant)| grant))
-}
-
-/// Whether one of those grants includes the readers of all others. Those of a parent may be anonymous.
-fn is_public(rules: &Rules, set: u8) -> bool {
-    holding(rules, set).any(|grant| {
-        matches!(
-            (&grant.group, &rules.parent),
-            (Group::Anyone, _) | (Group::Users, None)
-        )
-    })
 }
 
 fn extended(start: &[u8], key: &[u8]) -> Vec<u8> {

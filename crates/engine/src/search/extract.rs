@@ -1,6 +1,8 @@
 //! The extraction of the text and the partition of a document.
 
 use ::bonsaidb_core as core;
+#[cfg(feature = "access")]
+use bonsaidb_core::internal::catalog::rules::{Rules, partitions::partition_of};
 use bonsaidb_core::internal::catalog::search::SearchDefinition;
 use bonsaidb_core::internal::error::display;
 use bonsaidb_core::internal::expr::evaluate::{Column, Contents, Evaluator};
@@ -23,7 +25,7 @@ pub(super) struct Extractor {
     pub within: Option<Column>,
     /// Set if they take the place of `within`.
     #[cfg(feature = "access")]
-    pub rules: Option<core::internal::catalog::rules::Rules>,
+    pub rules: Option<Rules>,
 }
 
 impl Extractor {
@@ -88,7 +90,7 @@ impl Extractor {
         }
         #[cfg(feature = "access")]
         if let Some(rules) = &self.rules {
-            text.partition = crate::rules::partitions::partition_of(rules, |column| {
+            text.partition = partition_of(rules, |column| {
                 let mut key = Vec::new();
                 row.key(column, &mut key).map(|()| key)
             })?;

@@ -74,7 +74,13 @@ impl CollectionPlanner<'_> {
                 by @ (Payer::Writer(Quota { user, limits })
                 | Payer::Validator(Quota { user, limits })),
             ) => {
-                if grows && length as u64 > limits.document_bytes {
+                if grows
+                    && length as u64 > limits.document_bytes
+                    && !self
+                        .context
+                        .schematic
+                        .holds_attachments(&self.collection.name)
+                {
                     return Err(exceeded(QuotaExceeded::DocumentBytes(
                         limits.document_bytes,
                     )));

@@ -1,6 +1,8 @@
 //! Attachments: immutable files that belong to a document, and are deleted with it.
 
+mod media_types;
 mod schema;
+mod thumbnails;
 mod upload;
 
 use bonsaidb_core::connection::{
@@ -14,7 +16,8 @@ use bonsaidb_core::transaction::Operation;
 use bonsaidb_core::{Error, Result};
 use bonsaidb_macros::twin;
 
-pub use self::schema::Attachments;
+pub use self::media_types::{AnyType, Images, MediaTypes};
+pub use self::schema::{Attachments, Photos};
 use self::schema::{CHUNK_BYTES, Entry, chunk_id, split_chunk};
 pub use self::upload::Upload;
 
@@ -105,12 +108,36 @@ impl Attached {
         self.definition.bytes_max
     }
 
+    #[doc(hidden)]
+    pub const fn definition(&self) -> &AttachmentDefinition {
+        &self.definition
+    }
+
     /// Returns the index of the entries by their document.
     fn index(&self) -> ViewName {
         ViewName {
             collection: self.definition.entries.clone(),
             name: Name::new("_references-document"),
         }
+    }
+
+    /// Returns the inserts of the chunks of an entry from `offset` on.
+    fn chunks(&self, entry: u64, offset: u64, bytes: &[u8]) -> Result<Vec<Operation>> {
+        let chunks = bytes
+            .chunks(CHUNK_BYTES)
+            .zip((offset..).step_by(CHUNK_BYTES));
+        chunks
+            .map(|(bytes, offset)| self.chunk(entry, chunk_id(entry, offset), bytes))
+            .collect()
+    }
+
+    fn chunk(&self, entry: u64, id: Result<DocumentId>, bytes: &[u8]) -> Result<Operation> {
+        let contents = [&entry.to_be_bytes()[..], bytes].concat();
+        Ok(Operation::insert(
+            self.definition.chunks.clone(),
+            Some(id?),
+            contents,
+        ))
     }
 
     /// Returns the write that makes an entry expire.

@@ -16,22 +16,30 @@ use bonsaidb_core::schema::{
 use bonsaidb_core::{Error, Result, serialization};
 use serde::{Deserialize, Serialize};
 
+use super::{AnyType, Images, MediaTypes};
 use crate::layout::UPLOAD_LEASE;
 
 /// The length of every chunk but the last.
 pub(super) const CHUNK_BYTES: usize = 64 << 10;
 
-/// Lets each document of `C` have up to `COUNT_MAX` files of up to `BYTES_MAX` bytes. A schema includes it.
+/// Lets each document of `C` have up to `COUNT_MAX` files of up to `BYTES_MAX` bytes, with the [`MediaTypes`] `T`. A schema includes it.
 ///
 /// Attachments are deleted with their document. By HTTP they have its permissions and access rules, and a program uses
 /// [`Attached`](super::Attached). They need foreign keys, so the database cannot have shards.
 #[derive(Debug)]
-pub struct Attachments<C, const BYTES_MAX: u64 = { 32 << 20 }, const COUNT_MAX: u32 = 100>(
-    PhantomData<fn() -> C>,
-);
+pub struct Attachments<
+    C,
+    const BYTES_MAX: u64 = { 32 << 20 },
+    const COUNT_MAX: u32 = 100,
+    T = AnyType,
+>(PhantomData<fn() -> (C, T)>);
 
-impl<C: Collection + 'static, const BYTES_MAX: u64, const COUNT_MAX: u32> Schema
-    for Attachments<C, BYTES_MAX, COUNT_MAX>
+/// [`Attachments`] that must be [`Images`].
+pub type Photos<C, const BYTES_MAX: u64 = { 32 << 20 }, const COUNT_MAX: u32 = 100> =
+    Attachments<C, BYTES_MAX, COUNT_MAX, Images>;
+
+impl<C: Collection + 'static, const BYTES_MAX: u64, const COUNT_MAX: u32, T: MediaTypes> Schema
+    for Attachments<C, BYTES_MAX, COUNT_MAX, T>
 {
     fn schema_name() -> SchemaName {
         Entries::<C>::collection_name().into()
@@ -46,6 +54,7 @@ impl<C: Collection + 'static, const BYTES_MAX: u64, const COUNT_MAX: u32> Schema
             chunks: Chunks::<C>::collection_name(),
             bytes_max: BYTES_MAX,
             count_max: COUNT_MAX,
+            media_types: T::ALLOWED,
         });
         Ok(())
     }

@@ -19,8 +19,8 @@ use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_macros::twin;
 
-use super::schema::{CHUNK_BYTES, Entry, chunk_id};
-use super::{Attached, Attachment};
+use super::schema::{CHUNK_BYTES, Entry};
+use super::{Attached, Attachment, media_types};
 
 /// The longest name or media type.
 const TEXT_BYTES_MAX: usize = 255;
@@ -47,21 +47,14 @@ impl Attached {
     /// # Errors
     ///
     /// [`Error::DocumentNotFound`], [`Error::LimitExceeded`] if the document has too many files, and [`Error::InvalidRequest`]
-    /// for an invalid name or media type.
+    /// for an invalid name or media type. [`Error::Refused`] for a type that is not allowed, also later by the contents.
     pub async fn upload_async<D: AsyncConnection>(
         &self,
         name: &str,
         media_type: &str,
         database: &D,
     ) -> Result<Upload> {
-        check_texts(name, media_type)?;
-        let entry = Entry {
-            document: Some(self.document.clone()),
-            name: name.to_owned(),
-            media_type: media_type.to_owned(),
-            written_at: TimestampAsNanoseconds::now(),
-            ..Entry::default()
-        };
+        let entry = self.new_entry(name, media_type, None)?;
         let mut attempts = 1..ATTEMPTS_MAX;
         let header = loop {
             let insert = self.insertion(&entry, &self.entries_async(database).await?)?;
@@ -90,6 +83,42 @@ impl Attached {
 }
 
 impl Attached {
+    /// Returns the inserts of a whole file under a reserved id, for the transaction that inserts the document. The caller limits the
+    /// number and the size of the files, and keeps their names distinct.
+    #[doc(hidden)]
+    pub fn inserts(
+        &self,
+        id: DocumentId,
+        name: &str,
+        media_type: &str,
+        bytes: &[u8],
+    ) -> Result<Vec<Operation>> {
+        let entry = Entry {
+            size: bytes.len() as u64,
+            is_complete: true,
+            ..self.new_entry(name, media_type, Some(bytes))?
+        };
+        let mut inserts = self.chunks(id.deserialize()?, 0, bytes)?;
+        inserts.push(Operation::insert(
+            self.definition.entries.clone(),
+            Some(id),
+            entry.encode()?,
+        ));
+        Ok(inserts)
+    }
+
+    fn new_entry(&self, name: &str, media_type: &str, bytes: Option<&[u8]>) -> Result<Entry> {
+        check_texts(name, media_type)?;
+        media_types::check(self.definition.media_types, name, media_type, bytes)?;
+        Ok(Entry {
+            document: Some(self.document.clone()),
+            name: name.to_owned(),
+            media_type: media_type.to_owned(),
+            written_at: TimestampAsNanoseconds::now(),
+            ..Entry::default()
+        })
+    }
+
     /// Returns the write that inserts `entry` beside the `seen` ones. It conflicts if further entries may have taken the last room.
     fn insertion(&self, entry: &Entry, seen: &[Attachment]) -> Result<Write> {
         let (entries, limit) = (&self.definition.entries, self.definition.count_max);
@@ -175,15 +204,19 @@ impl Upload {
         database: &D,
     ) -> Result<()> {
         let (Attachment { id, entry }, definition) = (&mut self.file, &self.attached.definition);
-        for bytes in take(&mut self.tail).chunks(CHUNK_BYTES) {
-            let contents = [&id.to_be_bytes()[..], bytes].concat();
-            transaction.push(Operation::insert(
-                definition.chunks.clone(),
-                Some(chunk_id(*id, entry.size)?),
-                contents,
-            ));
-            entry.size += bytes.len() as u64;
+        let bytes = take(&mut self.tail);
+        if entry.size == 0 {
+            media_types::check(
+                definition.media_types,
+                &entry.name,
+                &entry.media_type,
+                Some(&bytes),
+            )?;
         }
+        transaction
+            .operations
+            .extend(self.attached.chunks(*id, entry.size, &bytes)?);
+        entry.size += bytes.len() as u64;
         entry.written_at = TimestampAsNanoseconds::now();
         transaction.operations.insert(
             0,

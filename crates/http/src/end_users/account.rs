@@ -9,7 +9,7 @@ use bonsaidb_core::transaction::Transaction;
 use bonsaidb_local::AsyncDatabase;
 use bonsaidb_server::internal::fingerprint;
 
-use super::record::{EndUser, Record, State};
+use super::record::{EndUser, Link, Record, State, now};
 use crate::problem::Problem;
 
 /// An existing end user. Its writes conflict if either document has changed since it was read.
@@ -33,6 +33,13 @@ impl Account {
     pub fn password_fingerprint(&self) -> u128 {
         self.password_hash()
             .map_or(0, |hash| fingerprint(hash.as_str()))
+    }
+
+    /// Whether a link has this secret, and has outlived neither its time nor its password.
+    pub fn is_valid(&self, link: &Link, secret: &str) -> bool {
+        link.secret_hash == fingerprint(secret)
+            && link.password == self.password_fingerprint()
+            && now() < link.expires_at
     }
 
     /// Whether links may change the account. A direct write to `_admin` could have made it a staff account.

@@ -19,7 +19,7 @@ use super::account::{Account, suspended};
 use super::mail::Outbox;
 use super::policy::{check_email, mailbox};
 use super::rate_limits::Counter;
-use super::record::{EndUser, Link, Record, from_now, now};
+use super::record::{EndUser, Link, Record, from_now};
 use super::{EndUsers, Mail, MailPurpose, enqueue, lookup};
 use crate::problem::{Problem, Result};
 use crate::tickets::random_secret;
@@ -170,6 +170,8 @@ impl EndUsers {
         account.activate();
         let record = &mut account.record.contents;
         record.verified_email = record.email().map(str::to_owned);
+        // An intruder may have linked one, or have founded the account by it.
+        (record.identities, record.provider_login_at) = (Vec::new(), None);
         (record.claimed_email, record.verification) = (None, None);
         self.save_verified(account).await?;
         Clients(&self.server.storage).forget_failed_logins(user.header.id);
@@ -186,7 +188,7 @@ impl EndUsers {
                 &mut record.verification,
                 self.settings.verification_lifetime,
             ),
-            MailPurpose::PasswordReset => (
+            _ => (
                 if record.verified_email.is_some() {
                     &record.verified_email
                 } else {
@@ -223,7 +225,7 @@ impl EndUsers {
     fn count_mail(&self, user: u64, purpose: MailPurpose, to: &str) -> Result<()> {
         let share = match purpose {
             MailPurpose::Verification => VERIFICATIONS_HOURLY,
-            MailPurpose::PasswordReset => REQUESTS_HOURLY,
+            _ => REQUESTS_HOURLY,
         };
         let subject = (purpose, mailbox(to));
         self.admit(Counter::AccountMails, (user, &subject), share)?;
@@ -244,13 +246,9 @@ impl EndUsers {
         let mut account = account.filter(Account::accepts_links).ok_or_else(invalid)?;
         let link = match purpose {
             MailPurpose::Verification => account.record.contents.verification.take(),
-            MailPurpose::PasswordReset => account.record.contents.reset.take(),
+            _ => account.record.contents.reset.take(),
         };
-        let is_valid = link.is_some_and(|link| {
-            link.secret_hash == fingerprint(secret)
-                && link.password == account.password_fingerprint()
-                && now() < link.expires_at
-        });
+        let is_valid = link.is_some_and(|link| account.is_valid(&link, secret));
         is_valid.then_some(account).ok_or_else(invalid)
     }
 
@@ -262,7 +260,7 @@ impl EndUsers {
             .await
     }
 
-    fn outbox(&self) -> Result<&Outbox, Error> {
+    pub(super) fn outbox(&self) -> Result<&Outbox, Error> {
         self.outbox.get().ok_or_else(|| {
             Error::unsupported("this server sends no mail: ask its administrator for help")
         })

@@ -24,7 +24,7 @@ pub trait Mailer: Debug + Send + Sync + 'static {
 /// The error of a [`Mailer`].
 pub type MailError = Box<dyn std::error::Error + Send + Sync>;
 
-/// A mail with a link. A [`Mailer`] may send a text of its own instead of the English one.
+/// A mail. A [`Mailer`] may send a text of its own instead of the English one.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Mail {
@@ -52,13 +52,15 @@ pub enum MailPurpose {
     Verification,
     /// It sets a new password.
     PasswordReset,
+    /// The program has [sent it](crate::Accounts::send_mail). Its name, link and secret are empty.
+    Application,
 }
 
 /// A mailer, and the URL that links begin with. That is never taken from a request, whose `Host` an attacker chooses.
 #[derive(Debug)]
 pub(super) struct Outbox {
     mailer: Box<dyn Mailer>,
-    public_url: String,
+    pub public_url: String,
     host: String,
 }
 
@@ -66,11 +68,7 @@ impl Outbox {
     pub fn new(public_url: &str, mailer: Box<dyn Mailer>) -> Result<Self> {
         let uri = public_url.parse::<Uri>().unwrap_or_default();
         let host = uri.host().unwrap_or_default().to_owned();
-        let is_confidential = match uri.scheme_str() {
-            Some("http") => is_loopback(&host),
-            scheme => scheme == Some("https"),
-        };
-        if !is_confidential || public_url.contains(['?', '#', '@']) {
+        if !is_confidential(&uri) || public_url.contains(['?', '#', '@']) {
             return Err(Error::invalid_request(format!(
                 "`{public_url}` is not a public URL such as https://example.com or \
                  http://localhost:5645"
@@ -96,7 +94,7 @@ impl Outbox {
         } = self;
         let (page, subject, action) = match purpose {
             MailPurpose::Verification => ("verify", "Verify your address", "verify this address"),
-            MailPurpose::PasswordReset => ("reset", "Reset your password", "choose a new password"),
+            _ => ("reset", "Reset your password", "choose a new password"),
         };
         let link = format!("{public_url}/api/account/#{page}={secret}&user={username}");
         let lifetime = match lifetime.as_secs() / 60 {
@@ -122,6 +120,13 @@ impl Outbox {
         let sent = tokio::time::timeout(SEND_TIMEOUT, self.mailer.send(mail)).await;
         sent.unwrap_or_else(|elapsed| Err(elapsed.into()))
             .map_err(|error| Error::unavailable(format!("the mailer failed: {error}")))
+    }
+}
+
+pub(super) fn is_confidential(uri: &Uri) -> bool {
+    match uri.scheme_str() {
+        Some("http") => uri.host().is_some_and(is_loopback),
+        scheme => scheme == Some("https"),
     }
 }
 

@@ -6,9 +6,12 @@
 pub mod account;
 mod audit;
 mod cascade;
+mod handle;
 mod links;
 mod lookup;
 mod mail;
+#[cfg(feature = "oidc")]
+pub mod oidc;
 mod policy;
 mod rate_limits;
 pub mod record;
@@ -30,6 +33,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinHandle;
 
 pub use self::audit::Orphans;
+pub use self::handle::Accounts;
 use self::mail::Outbox;
 pub use self::mail::{Mail, MailError, MailPurpose, Mailer};
 use self::record::EndUser;
@@ -52,9 +56,11 @@ pub struct EndUsers {
     /// An unrestricted handle with linearizable reads.
     admin: AsyncDatabase,
     /// The name of the database with the profiles.
-    database: String,
+    pub(crate) database: String,
     settings: SignUp,
     outbox: OnceLock<Outbox>,
+    #[cfg(feature = "oidc")]
+    providers: Mutex<Vec<Arc<oidc::Issuer>>>,
     /// The ids whose sign-up is running in this process.
     running: Mutex<HashSet<u64>>,
     hash_queue: Arc<Semaphore>,
@@ -96,6 +102,8 @@ impl EndUsers {
             database: database.to_owned(),
             settings,
             outbox: OnceLock::new(),
+            #[cfg(feature = "oidc")]
+            providers: Mutex::default(),
             running: Mutex::default(),
             hash_queue: Semaphore::new(QUEUE_MAX).into(),
             mail_queue: Semaphore::new(QUEUE_MAX).into(),
@@ -162,9 +170,29 @@ impl EndUsers {
             .ok()
     }
 
+    /// Returns an account that may log in without its password.
+    pub(crate) async fn active(&self, id: u64) -> Result<account::Account> {
+        match account::Account::get(id, &self.admin).await? {
+            Some(found) if found.is_suspended() => Err(account::suspended()),
+            Some(found) if found.accepts_links() && found.user.contents.argon_hash.is_some() => {
+                Ok(found)
+            }
+            _ => Err(Problem::new(
+                401,
+                "invalid-credentials",
+                "this is no active account of an end user",
+            )),
+        }
+    }
+
     /// Deletes the HTTP sessions of a user, so that the end of a suspension revives none.
     pub(crate) async fn log_out(&self, user: u64) -> Result<()> {
         Ok(self.server.sessions.delete_web_of(user).await?)
+    }
+
+    /// Whether visitors can sign up.
+    pub(crate) const fn is_open(&self) -> bool {
+        self.settings.users_max > 0
     }
 
     pub(crate) const fn limits(&self) -> &Limits {

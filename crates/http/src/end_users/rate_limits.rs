@@ -21,6 +21,9 @@ pub enum Counter {
     UnverifiedLogins,
     LinkUses,
     Resets,
+    ApplicationMails,
+    #[cfg(feature = "oidc")]
+    ProviderLogins,
 }
 
 impl EndUsers {

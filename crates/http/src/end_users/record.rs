@@ -17,7 +17,7 @@ pub type Record = CollectionDocument<EndUser>;
 /// The part of an account that `User` lacks. It has the same id.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
 #[collection(name = "end-users", authority = "bonsaidb")]
-#[collection(views = [BySkeleton, ByVerifiedEmail, ByText, ByDueTime])]
+#[collection(views = [BySkeleton, ByVerifiedEmail, ByIdentity, ByText, ByDueTime])]
 #[collection(encryption_key = Some(KeyId::Master), encryption_optional)]
 pub struct EndUser {
     /// Any deletion of the user clears this, which frees the name and the address, and makes the record due.
@@ -38,6 +38,15 @@ pub struct EndUser {
     /// Whether staff have withheld the password.
     #[serde(default)]
     pub is_suspended: bool,
+    /// The issuer and the subject of each account at a provider that logs in as this user.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub identities: Vec<(String, String)>,
+    /// The permission to add one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub linking: Option<Link>,
+    /// The time of the last login by one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub provider_login_at: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -114,6 +123,24 @@ impl CollectionMapReduce for ByVerifiedEmail {
         let emails = contents.user.and(contents.verified_email).into_iter();
         emails
             .map(|email| header.emit_key(email.to_ascii_lowercase()))
+            .collect()
+    }
+}
+
+/// The accounts at providers.
+#[derive(Clone, Debug, View, ViewSchema)]
+#[view(collection = EndUser, name = "by-identity", key = (String, String))]
+#[view_schema(policy = Unique)]
+pub struct ByIdentity;
+
+impl CollectionMapReduce for ByIdentity {
+    fn map<'doc>(&self, Record { header, contents }: Record) -> ViewMapResult<'doc, Self> {
+        let identities = contents
+            .identities
+            .into_iter()
+            .filter(|_| contents.user.is_some());
+        identities
+            .map(|identity| header.emit_key(identity))
             .collect()
     }
 }

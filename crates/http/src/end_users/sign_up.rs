@@ -50,6 +50,8 @@ pub struct NewUser {
     pub email: Option<String>,
     /// The profile as JSON.
     pub profile: Option<String>,
+    /// The issuer and the subject of an account at a provider, which has verified the address.
+    pub identity: Option<(String, String)>,
 }
 
 /// The entry of a sign-up in `EndUsers::running`, which keeps this node's recovery away from it.
@@ -156,7 +158,9 @@ impl EndUsers {
             name: new.username,
             created_at: now(),
             withheld_hash: Some(hash),
-            claimed_email: new.email,
+            verified_email: new.email.clone().filter(|_| new.identity.is_some()),
+            claimed_email: new.email.filter(|_| new.identity.is_none()),
+            identities: Vec::from_iter(new.identity),
             ..EndUser::default()
         };
         lock(&self.running).insert(id);

@@ -8,7 +8,7 @@ use bonsaidb_core::transaction::{Command, Operation, OperationResult, Transactio
 use bonsaidb_local::AsyncDatabase;
 use serde_json::{Value, json};
 
-use super::{Problem, Query, Request, RequestContext, Response, Result, import};
+use super::{Problem, Query, Request, RequestContext, Response, Result, idempotency, import};
 use crate::lookup::{Collection, matches_revision};
 
 /// The maximum number of ignored fields that a response lists.
@@ -32,15 +32,29 @@ pub async fn add(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
     let database = context.database().await?;
     let collection = Collection::find(&database, context.param(1))?;
     if context.request.is_ndjson() {
+        idempotency::refuse(context.request)?;
         return import::add(&database, collection, context.request, query).await;
     }
     query.finish()?;
+    #[cfg(feature = "files")]
+    if context.request.is_form() {
+        return super::files::form::add(&context, &collection).await;
+    }
     if import::is_call(context.request) {
+        idempotency::refuse(context.request)?;
         return import::call(&database, &collection, context.request).await;
     }
     let document = collection.read(&context.request.body)?;
     let insert = Operation::insert(collection.name.clone(), document.id, document.contents);
-    apply(&database, &collection, insert, 201, &document.ignored).await
+    apply(
+        &context,
+        &database,
+        &collection,
+        insert,
+        201,
+        &document.ignored,
+    )
+    .await
 }
 
 /// Stores a document: an insert with `If-None-Match: *`, an update with `If-Match`, otherwise an overwrite.
@@ -57,10 +71,17 @@ pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response>
     let conditions = ["if-match", "if-none-match"].map(|name| context.request.header(name));
     let operation = match conditions {
         [Some(_), None] => {
-            let header = target.stored().await.map_err(precondition_failed)?.header;
-            target.check(expected_revision(context.request), &header)?;
+            let header = target.expected(context.request).await?;
             let update = Operation::update(name, header, contents);
-            let updated = apply(database, collection, update, 200, &document.ignored).await;
+            let updated = apply(
+                &context,
+                database,
+                collection,
+                update,
+                200,
+                &document.ignored,
+            )
+            .await;
             return updated.map_err(precondition_failed);
         }
         [None, Some("*")] => Operation::insert(name, Some(id.clone()), contents),
@@ -71,7 +92,15 @@ pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response>
             ));
         }
     };
-    apply(database, collection, operation, 200, &document.ignored).await
+    apply(
+        &context,
+        database,
+        collection,
+        operation,
+        200,
+        &document.ignored,
+    )
+    .await
 }
 
 /// Applies a [patch](super::patch).
@@ -79,17 +108,13 @@ pub async fn patch(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
     let target = DocumentRef::of(&context).await?;
     let mutation =
         super::patch::parse(&target.database, &target.collection, &context.request.body)?;
-    target
-        .change(expected_revision(context.request), mutation)
-        .await
+    target.change(&context, mutation).await
 }
 
 /// Deletes a document.
 pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let target = DocumentRef::of(&context).await?;
-    target
-        .change(expected_revision(context.request), Mutation::Delete)
-        .await
+    target.change(&context, Mutation::Delete).await
 }
 
 /// Reports a conflict between the check and the write as a failed precondition.
@@ -134,7 +159,7 @@ impl DocumentRef {
     }
 
     /// Changes the document where it is stored, so that only an expected revision can conflict.
-    async fn change(&self, expected: Option<&str>, mutation: Mutation) -> Result<Response> {
+    async fn change(&self, context: &RequestContext<'_>, mutation: Mutation) -> Result<Response> {
         let Self {
             database,
             collection,
@@ -144,11 +169,10 @@ impl DocumentRef {
             collection.name.clone(),
             Modification::new(Target::Id(id.clone()), mutation),
         );
-        if expected.is_none() {
-            return apply(database, collection, modify, 200, &[]).await;
+        if expected_revision(context.request).is_none() {
+            return apply(context, database, collection, modify, 200, &[]).await;
         }
-        let header = self.stored().await.map_err(precondition_failed)?.header;
-        self.check(expected, &header)?;
+        let header = self.expected(context.request).await?;
         let check = Operation {
             collection: collection.name.clone(),
             command: Command::Check {
@@ -157,9 +181,19 @@ impl DocumentRef {
             },
         };
         let transaction = Transaction::from(check).with(modify);
-        apply(database, collection, transaction, 200, &[])
+        apply(context, database, collection, transaction, 200, &[])
             .await
             .map_err(precondition_failed)
+    }
+
+    /// Returns the header that a write with `If-Match` depends on.
+    async fn expected(&self, request: &Request) -> Result<Header> {
+        let stored = self.stored().await.map_err(precondition_failed);
+        let checked = stored.and_then(|stored| {
+            self.check(expected_revision(request), &stored.header)
+                .map(|()| stored.header)
+        });
+        idempotency::or_stale(request, &self.id, checked)
     }
 
     /// Fails with 412 unless the document has the expected revision.
@@ -183,18 +217,60 @@ impl DocumentRef {
 
 /// Applies a transaction, and builds the response of its last operation.
 async fn apply(
+    context: &RequestContext<'_>,
     database: &AsyncDatabase,
     collection: &Collection,
     transaction: impl Into<Transaction>,
     status: u16,
     ignored: &[String],
 ) -> Result<Response> {
-    let results = database.apply_transaction(transaction.into());
-    let Some(OperationResult::DocumentUpdated { header, .. }) = results.await?.pop() else {
+    let results = idempotency::handle(context, database)
+        .apply_transaction(transaction.into())
+        .await?;
+    respond(context, collection, results, status, ignored).await
+}
+
+/// Builds the response to the last of some results.
+pub(super) async fn respond(
+    context: &RequestContext<'_>,
+    collection: &Collection,
+    mut results: Vec<OperationResult>,
+    status: u16,
+    ignored: &[String],
+) -> Result<Response> {
+    let Some(OperationResult::DocumentUpdated { header, .. }) = results.pop() else {
         return Ok(Response::no_content());
     };
-    let response = Response::json(status, &written(collection, &header, ignored))?;
-    Ok(response.with_header("etag", format!("\"{}\"", header.revision)))
+    let mut body = written(collection, &header, ignored)
+        .to_string()
+        .into_bytes();
+    let is_minimal = context
+        .request
+        .header("prefer")
+        .is_some_and(|wishes| wishes.contains("return=minimal"));
+    if !is_minimal && let Some(doc) = stored_json(context, collection, &header).await {
+        body.pop();
+        body.extend([br#","doc":"#, &doc[..], b"}"].concat());
+    }
+    Ok(Response::new(status, body).with_header("etag", format!("\"{}\"", header.revision)))
+}
+
+/// Returns what a write has stored, unless the caller cannot read it, or it has changed again.
+async fn stored_json(
+    context: &RequestContext<'_>,
+    collection: &Collection,
+    header: &Header,
+) -> Option<Vec<u8>> {
+    let (database, mut json) = (context.database().await.ok()?, Vec::new());
+    let stored = database
+        .get_from_collection(header.id.clone(), &collection.name)
+        .await
+        .ok()??;
+    (stored.header == *header).then_some(())?;
+    collection
+        .write(&stored.contents, &mut json)
+        .ok()
+        .map(|()| json)
 }
 
 /// Returns the JSON result of a write. `ignored` lists the fields that the document's type lacks.

@@ -32,9 +32,19 @@ pub async fn whoami(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
         && let Some(record) = end_users.record(id).await?
     {
         whoami["end_user"] = json!(true);
+        #[cfg(feature = "oidc")]
+        if let names @ [_, ..] = &*end_users.provider_names(Some(&record.contents)) {
+            whoami["linked"] = json!(names);
+        }
         whoami["usage"] = super::end_users::usage(&context, id).await;
         whoami["email"] = json!(record.contents.email());
         whoami["verified"] = json!(record.contents.verified_email.is_some());
+    }
+    #[cfg(feature = "oidc")]
+    if let Some(end_users) = context.access.end_users
+        && let names @ [_, ..] = &*end_users.provider_names(None)
+    {
+        whoami["providers"] = json!(names);
     }
     if let Some(logins) = context.access.logins
         && logins.is_setup_pending().await

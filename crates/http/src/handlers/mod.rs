@@ -11,6 +11,7 @@ pub mod export;
 pub mod files;
 pub mod find;
 pub mod groups;
+mod idempotency;
 mod import;
 pub mod kv;
 mod lists;

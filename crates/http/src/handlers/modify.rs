@@ -6,20 +6,20 @@ use bonsaidb_core::internal::typed::modify_in_batches_async;
 use serde_json::json;
 
 use super::find::{CollectionQuery, first};
-use super::{Problem, Query, RequestContext, Response, Result};
+use super::{Problem, Query, RequestContext, Response, Result, idempotency};
 use crate::lookup::Collection;
 
 /// Patches documents.
 pub async fn patch(context: RequestContext<'_>, parameters: &mut Query) -> Result<Response> {
     let query = take_query(&context, parameters).await?;
     let mutation = super::patch::parse(&query.database, &query.collection, &context.request.body)?;
-    apply(query, mutation, parameters).await
+    apply(&context, query, mutation, parameters).await
 }
 
 /// Deletes documents.
 pub async fn delete(context: RequestContext<'_>, parameters: &mut Query) -> Result<Response> {
     let query = take_query(&context, parameters).await?;
-    apply(query, Mutation::Delete, parameters).await
+    apply(&context, query, Mutation::Delete, parameters).await
 }
 
 async fn take_query(
@@ -41,6 +41,7 @@ async fn take_query(
 }
 
 async fn apply(
+    context: &RequestContext<'_>,
     query: CollectionQuery,
     mutation: Mutation,
     parameters: &mut Query,
@@ -57,7 +58,10 @@ async fn apply(
         if dry_run {
             modification.dry_run_async(name, database).await?.count
         } else {
-            modification.apply_async(name, database).await?.count
+            modification
+                .apply_async(name, &idempotency::handle(context, database))
+                .await?
+                .count
         }
     } else if dry_run {
         // The constraints of a batch depend on those before it, so only the first document is tried.
@@ -69,6 +73,7 @@ async fn apply(
         modification.dry_run_async(name, database).await?;
         query.count().await?
     } else {
+        idempotency::refuse(context.request)?;
         modify_in_batches_async(database, query.query, mutation).await?
     };
     Ok(

@@ -14,8 +14,12 @@ use serde_json::json;
 
 use super::login::logins;
 use super::{Problem, Query, RequestContext, Response, Result};
+use crate::end_users::record::now;
 use crate::end_users::{EndUsers, NewUser};
 use crate::restriction::unrestricted;
+
+/// The time for which a login by a provider replaces the password.
+const RECENT_LOGIN_S: u64 = 5 * 60;
 
 /// Returns the end users and the client's address, if the connection may carry passwords.
 fn begin<'a>(context: &RequestContext<'a>) -> Result<(&'a Arc<EndUsers>, Option<IpAddr>)> {
@@ -55,6 +59,7 @@ pub async fn sign_up(context: RequestContext<'_>, query: &mut Query) -> Result<R
         username: username.clone(),
         password,
         email,
+        identity: None,
         profile: profile.map(|(_, json)| json.as_str().to_owned()),
     };
     let (id, may_log_in) = end_users.sign_up(address, new).await?;
@@ -141,12 +146,20 @@ pub async fn reset(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Confirmation {
-    password: SensitiveString,
+    password: Option<SensitiveString>,
 }
 
 /// Deletes the caller's account, which ends its sessions. Recovery then deletes the profile.
 pub async fn delete_account(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
-    begin(&context)?;
+    let (id, logins) = (confirm(&context).await?, logins(&context)?);
+    let cookie = logins.log_out().await?;
+    unrestricted(context.storage).delete_user(id).await?;
+    Ok(Response::no_content().with_header("set-cookie", cookie))
+}
+
+/// Returns the id of the calling end user, who has given the password, or has just logged in by a provider.
+pub async fn confirm(context: &RequestContext<'_>) -> Result<u64> {
+    let (end_users, _) = begin(context)?;
     let Confirmation { password } = context.body()?;
     let identity = context.storage.session().and_then(Session::identity);
     let Some(Identity::User { id, username }) = identity else {
@@ -158,12 +171,27 @@ pub async fn delete_account(context: RequestContext<'_>, _: &mut Query) -> Resul
     };
     if !END_USER_IDS.contains(id) {
         return Err(Problem::invalid(
-            "only end users can delete their own accounts",
+            "only end users can delete or link their own accounts",
         ));
     }
-    let logins = logins(&context)?;
-    logins.identify(username, password).await?;
-    let cookie = logins.log_out().await?;
-    unrestricted(context.storage).delete_user(*id).await?;
-    Ok(Response::no_content().with_header("set-cookie", cookie))
+    if let Some(password) = password {
+        return logins(context)?
+            .identify(username, password)
+            .await
+            .map(|_| *id);
+    }
+    match end_users
+        .active(*id)
+        .await?
+        .record
+        .contents
+        .provider_login_at
+    {
+        Some(time) if now() < time + RECENT_LOGIN_S => Ok(*id),
+        _ => Err(Problem::new(
+            403,
+            "confirmation-needed",
+            "give your password, or log in by your provider again",
+        )),
+    }
 }

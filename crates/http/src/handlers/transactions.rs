@@ -16,7 +16,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::documents::written;
-use super::{Problem, Query, RequestContext, Response, Result, patch};
+use super::{Problem, Query, Request, RequestContext, Response, Result, idempotency, patch};
 use crate::lookup::{Collection, matches_revision};
 
 const OPERATIONS_MAX: usize = 100_000;
@@ -99,14 +99,22 @@ pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
     let texts = Json::parse(&context.request.body)?.children();
     let mut headers = BTreeMap::new();
     for (index, (step, json)) in steps.iter().zip(texts).enumerate() {
-        let operation = operation(&database, step, json, &mut ignored[index], &mut headers).await;
+        let operation = operation(
+            context.request,
+            &database,
+            step,
+            json,
+            &mut ignored[index],
+            &mut headers,
+        )
+        .await;
         transaction.push(operation.map_err(|problem| of_change(index, problem))?);
     }
     // The result of an upsert lacks the contents that were stored as they were sent.
     let upserts: Vec<_> = (transaction.operations.iter())
         .map(|one| matches!(one.command, Command::Upsert(_)).then(|| one.clone()))
         .collect();
-    let results = database
+    let results = idempotency::handle(&context, &database)
         .apply_transaction(transaction)
         .await
         .map_err(|error| {
@@ -170,6 +178,7 @@ fn of_change(index: usize, problem: Problem) -> Problem {
 
 /// Returns the operation of a step, and records the fields of its document that are `ignored`. With `headers`, each stored document is read once.
 async fn operation(
+    request: &Request,
     database: &AsyncDatabase,
     step: &OperationJson,
     json: Json<'_>,
@@ -218,20 +227,24 @@ async fn operation(
     if command == "overwrite" {
         return Ok(Operation::overwrite(name, id, document?.contents));
     }
-    let header = match headers.entry((name.clone(), id.clone())) {
-        Entry::Occupied(known) => known.get().clone(),
-        Entry::Vacant(new) => {
-            let stored = database.get_from_collection(id.clone(), &name).await?;
-            let missing = || Error::DocumentNotFound(name.clone(), Box::new(id.clone()));
-            new.insert(stored.ok_or_else(missing)?.header).clone()
+    let current = async {
+        let header = match headers.entry((name.clone(), id.clone())) {
+            Entry::Occupied(known) => known.get().clone(),
+            Entry::Vacant(new) => {
+                let stored = database.get_from_collection(id.clone(), &name).await?;
+                let missing = || Error::DocumentNotFound(name.clone(), Box::new(id.clone()));
+                new.insert(stored.ok_or_else(missing)?.header).clone()
+            }
+        };
+        if let Some(revision) = &step.rev
+            && !matches_revision(header.revision, revision)
+        {
+            database.as_blocking().count_conflict();
+            return Err(Error::DocumentConflict(name.clone(), Box::new(header)).into());
         }
+        Ok(header)
     };
-    if let Some(revision) = &step.rev
-        && !matches_revision(header.revision, revision)
-    {
-        database.as_blocking().count_conflict();
-        return Err(Error::DocumentConflict(name, Box::new(header)).into());
-    }
+    let header = idempotency::or_stale(request, &id, current.await)?;
     Ok(match command {
         "update" => Operation::update(name, header, document?.contents),
         "delete" => Operation::delete(name, header),

@@ -16,6 +16,18 @@ pub const FOLDER: &[Parameter] = &[
     ),
 ];
 
+pub const VERSION: &[Parameter] = &[Parameter::optional(
+    "v",
+    r#""2""#,
+    "Any text that changes with the file, for caches",
+)];
+
+pub const THUMBNAIL: &[Parameter] = &[Parameter::optional(
+    "thumbnail",
+    "256",
+    "Shrink an image to 128, 256, 512 or 1024 pixels",
+)];
+
 pub const DOWNLOAD: &[Parameter] = &[
     Parameter::optional("Range", r#""bytes=0-1023""#, "One range of bytes"),
     Parameter::optional(

@@ -15,7 +15,7 @@ mod typed_paths;
 use std::sync::LazyLock;
 
 #[cfg(feature = "files")]
-use self::file_spec::{ATTACHMENTS, DOWNLOAD, FILE, FILES, FOLDER};
+use self::file_spec::{ATTACHMENTS, DOWNLOAD, FILE, FILES, FOLDER, THUMBNAIL, VERSION};
 pub use self::labels::RequestLabels;
 use self::pattern::Pattern;
 pub use self::route::{PATH_PARAMETERS, Route, param_name};
@@ -65,6 +65,8 @@ routes! {
             "end_user?": true,
             "email?": {"..": "ada@example.com"},
             "verified?": true,
+            "providers?": ["google"],
+            "linked?": ["google"],
             "role?": "clerk",
             "first?": true
         }"#,
@@ -121,7 +123,7 @@ routes! {
     POST "/login/delete" PUBLIC
         "Delete the caller's account, if it is an end user's" => sign_up::delete_account
     {
-        body: r#"{"password": "correct horse"}"#, errors: &[404, 429]
+        body: r#"{"password?": "correct horse"}"#, errors: &[404, 429]
     };
     GET "/db" LIST_DATABASES "List the databases" => databases::list {
         response: r#"[{"name": "notes", "schema": "private.notes"}]"#
@@ -161,6 +163,7 @@ routes! {
         "Add a document, or one for each line" => documents::add
     {
         query: &[IMPORT],
+        headers: &[IDEMPOTENCY_KEY, PREFER],
         body: DOCUMENT,
         accepts_ndjson: true,
         status: 201,
@@ -171,18 +174,20 @@ routes! {
     PATCH "/db/{database}/docs/{collection}" UPDATE
         "Change fields of the documents that match a filter" => modify::patch
     {
-        query: &[FILTER, MODIFY, PLAN], body: FIELDS, response: MODIFIED, errors: &[405, 409]
+        query: &[FILTER, MODIFY, PLAN],
+        headers: &[IDEMPOTENCY_KEY], body: FIELDS, response: MODIFIED, errors: &[405, 409]
     };
     DELETE "/db/{database}/docs/{collection}" DELETE
         "Delete the documents that match a filter" => modify::delete
     {
-        query: &[FILTER, MODIFY, PLAN], response: MODIFIED, errors: &[409]
+        query: &[FILTER, MODIFY, PLAN],
+        headers: &[IDEMPOTENCY_KEY], response: MODIFIED, errors: &[409]
     };
     GET "/db/{database}/docs/{collection}/{id}" GET "Get a document" => documents::get {
         headers: &[IF_CHANGED], response: DOCUMENT, returns_etag: true
     };
     PUT "/db/{database}/docs/{collection}/{id}" PUT "Store a document" => documents::put {
-        headers: &[IF_MATCH, IF_NONE_MATCH],
+        headers: &[IF_MATCH, IF_NONE_MATCH, IDEMPOTENCY_KEY, PREFER],
         body: DOCUMENT,
         response: WRITTEN,
         returns_etag: true,
@@ -191,14 +196,15 @@ routes! {
     PATCH "/db/{database}/docs/{collection}/{id}" UPDATE
         "Change fields of a document" => documents::patch
     {
-        headers: &[IF_MATCH],
+        headers: &[IF_MATCH, IDEMPOTENCY_KEY, PREFER],
         body: FIELDS,
         response: WRITTEN,
         returns_etag: true,
         errors: &[405, 409, 412],
     };
     DELETE "/db/{database}/docs/{collection}/{id}" DELETE "Delete a document" => documents::delete {
-        headers: &[IF_MATCH], errors: &[409, 412]
+        headers: &[IF_MATCH, IDEMPOTENCY_KEY],
+        errors: &[409, 412]
     };
     #[cfg(feature = "files")]
     GET "/db/{database}/docs/{collection}/{id}/files" GET
@@ -208,9 +214,11 @@ routes! {
     };
     #[cfg(feature = "files")]
     GET "/db/{database}/docs/{collection}/{id}/files/{file}" GET
-        "Download an attachment" => attachments::get
-    {
-        headers: DOWNLOAD, is_file: true, errors: &[416]
+        "Download an attachment" => attachments::get {
+        query: &[VERSION, THUMBNAIL],
+        headers: DOWNLOAD,
+        is_file: true,
+        errors: &[416, 422],
     };
     #[cfg(feature = "files")]
     PUT "/db/{database}/docs/{collection}/{id}/files/{file}" UPDATE
@@ -230,7 +238,10 @@ routes! {
     };
     #[cfg(feature = "files")]
     GET "/db/{database}/files/{path}" GET "Download a file" => plain::get {
-        headers: DOWNLOAD, is_file: true, errors: &[416]
+        query: &[VERSION],
+        headers: DOWNLOAD,
+        is_file: true,
+        errors: &[416],
     };
     #[cfg(feature = "files")]
     PUT "/db/{database}/files/{path}" ADD "Upload a file" => plain::put {
@@ -242,6 +253,7 @@ routes! {
         query: &[RANGE, PAGE, VIEW_OPTIONS], response: MAPPINGS, returns_ndjson: true
     };
     POST "/db/{database}/transaction" CHANGE "Apply a transaction" => transactions::apply {
+        headers: &[IDEMPOTENCY_KEY],
         body: CHANGES,
         response: CHANGE_RESULTS,
         errors: &[405, 409],

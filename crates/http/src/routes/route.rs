@@ -6,7 +6,9 @@ use serde_json::Value;
 
 use super::needs::Needs;
 use super::shape;
-use super::spec::{AS_USER, IF_MATCH, IF_NONE_MATCH, NAME, Parameter, Presence, RouteSpec};
+use super::spec::{
+    AS_USER, IDEMPOTENCY_KEY, IF_MATCH, IF_NONE_MATCH, NAME, Parameter, Presence, RouteSpec,
+};
 use crate::message::{Method, Request, Response};
 use crate::problem::{Problem, Result};
 use crate::query::Query;
@@ -89,9 +91,9 @@ impl Route {
 
     /// Fails if a request has a precondition that this route would not check.
     pub(crate) fn check_preconditions(&self, request: &Request) -> Result<()> {
-        for name in [IF_MATCH.name, IF_NONE_MATCH.name] {
+        for name in [IF_MATCH.name, IF_NONE_MATCH.name, IDEMPOTENCY_KEY.name] {
             // Caches send it with any read, and a full response is always correct.
-            let is_optional = name == IF_NONE_MATCH.name && self.method == Method::Get;
+            let is_optional = name != IF_MATCH.name && self.method == Method::Get;
             let is_checked = self.spec.headers.iter().any(|header| header.name == name);
             if request.header(name).is_some() && !is_checked && !is_optional {
                 return Err(Problem::invalid(format!(

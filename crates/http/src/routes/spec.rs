@@ -281,6 +281,16 @@ pub const IF_MATCH: Parameter = Parameter::optional(
     r#""\"3\"""#,
     "Only if the document has this revision; its number is enough",
 );
+pub const IDEMPOTENCY_KEY: Parameter = Parameter::optional(
+    "Idempotency-Key",
+    r#""8e03978e-40d5""#,
+    "A random text. With it, a repeated request writes only once",
+);
+pub const PREFER: Parameter = Parameter::optional(
+    "Prefer",
+    r#""return=minimal""#,
+    "Omit `doc` from the response",
+);
 pub const IF_CHANGED: Parameter = Parameter::optional(
     "If-None-Match",
     r#""\"3-9f0c\"""#,
@@ -409,7 +419,8 @@ pub const PROBLEM: &str = r#"{
     "error?": {"..": {}}
 }"#;
 /// The result of a document write.
-pub const WRITTEN: &str = r#"{"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"]}"#;
+pub const WRITTEN: &str =
+    r#"{"id": {"..": 42}, "rev": "0-9f0c", "doc?": {"..": {}}, "ignored?": ["colour"]}"#;
 
 macro_rules! task {
     () => {

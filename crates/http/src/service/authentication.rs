@@ -27,7 +27,7 @@ pub(super) struct Authenticator<'a> {
     pub caller: &'a HttpClient,
     /// The client's address, if known.
     pub address: Option<IpAddr>,
-    cookie: Cookie,
+    pub cookie: Cookie,
     is_by_ticket: bool,
     /// `None` for an anonymous client.
     pub session: Option<BearerSession>,
@@ -104,6 +104,21 @@ impl<'a> Authenticator<'a> {
         session.unwrap_or_else(|| self.caller.client.anonymous())
     }
 
+    /// Creates a session for an end user whom a route or a provider has authenticated.
+    pub async fn log_in_end_user(
+        &self,
+        before: &crate::end_users::account::Account,
+    ) -> Result<LoggedIn> {
+        self.caller.require_confidential()?;
+        let (end_users, id) = (self.http.end_users()?, before.user.header.id);
+        let login = self.log_in_as(&before.user.contents.username, id).await?;
+        // The session is bound to the password of a moment in between. A reset or a suspension must end it.
+        let is_unchanged = end_users.active(id).await?.password_hash() == before.password_hash();
+        is_unchanged
+            .then_some(login)
+            .ok_or_else(|| refused("the account has changed"))
+    }
+
     async fn check_password(
         &self,
         username: &str,
@@ -174,6 +189,10 @@ impl Logins for Authenticator<'_> {
             Some(Identity::User { id, .. }) => Ok(*id),
             _ => Err(Error::InvalidCredentials.into()),
         }
+    }
+
+    fn anonymous(&self) -> &AsyncStorage {
+        self.caller.client.anonymous()
     }
 
     fn confidential_address(&self) -> Result<Option<IpAddr>> {

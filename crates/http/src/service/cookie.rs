@@ -33,7 +33,7 @@ pub(super) fn route_console<B>(request: &mut Request<B>) {
 #[derive(Clone, Debug)]
 pub(super) struct Cookie {
     name: String,
-    is_secure: bool,
+    pub is_secure: bool,
 }
 
 impl Cookie {
@@ -59,6 +59,15 @@ impl Cookie {
             self.name += "-console";
         }
         self
+    }
+
+    /// Returns the cookie of a login that is under way at a provider.
+    #[cfg(feature = "oidc")]
+    pub fn for_provider(&self) -> Self {
+        Self {
+            name: format!("{}-oidc", self.name),
+            ..*self
+        }
     }
 
     /// Returns its value in a request.
@@ -88,7 +97,8 @@ impl Cookie {
         self.header("", 0)
     }
 
-    fn header(&self, value: &str, seconds: u64) -> String {
+    /// Returns the `Set-Cookie` value that stores `value` for some time.
+    pub fn header(&self, value: &str, seconds: u64) -> String {
         let secure = if self.is_secure { "; Secure" } else { "" };
         let name = &self.name;
         // A link from another site may open a page of the application as its user.

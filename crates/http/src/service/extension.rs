@@ -47,6 +47,25 @@ pub trait HttpExt: HasSession + Sync {
             .set_mailer(public_url, Box::new(mailer))
     }
 
+    /// Lets end users log in by a provider of `OpenID` Connect.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidRequest`] without sign-up, or if its name or its issuer is invalid or taken.
+    #[cfg(feature = "oidc")]
+    fn add_provider(&self, provider: crate::Provider) -> Result<()> {
+        unrestricted(self)?.end_users()?.add_provider(provider)
+    }
+
+    /// Returns the addresses of end users, and the mailer.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidRequest`] without sign-up.
+    fn accounts(&self) -> Result<crate::Accounts> {
+        Ok(crate::Accounts::of(Some(unrestricted(self)?.end_users()?)))
+    }
+
     /// Creates an end user as a sign-up does, but without an address and without rate limits. Returns the id.
     ///
     /// # Errors
@@ -63,6 +82,7 @@ pub trait HttpExt: HasSession + Sync {
             username: username.to_owned(),
             password: password.into(),
             email: None,
+            identity: None,
             profile: Some(profile).filter(|profile| profile != "null"),
         };
         unrestricted(self)?.create_end_user(new).await
@@ -114,7 +134,7 @@ impl Http {
         ))
     }
 
-    fn end_users(&self) -> Result<&Arc<EndUsers>> {
+    pub(super) fn end_users(&self) -> Result<&Arc<EndUsers>> {
         self.state
             .end_users
             .get()

@@ -6,6 +6,7 @@ mod api;
 mod authentication;
 mod body;
 mod client;
+mod client_module;
 mod connection;
 mod console;
 mod cookie;
@@ -14,6 +15,8 @@ mod health;
 mod host;
 mod live_socket;
 mod metrics;
+#[cfg(feature = "oidc")]
+mod oidc;
 mod origin;
 mod proxies;
 mod settings;
@@ -46,7 +49,7 @@ use self::origin::Origin;
 pub use self::proxies::TrustedProxies;
 use self::settings::Settings;
 pub use self::settings::parse_origin;
-pub use self::site::{Unrestricted, User, Visitor};
+pub use self::site::{LogIn, Unrestricted, User, Visitor};
 #[cfg(feature = "cluster")]
 pub use self::startup::StartupHttp;
 use crate::gateway::Problem;
@@ -150,6 +153,13 @@ impl Http {
             (Some(site), _) => self.serve_site(site, caller, meter, &host, request).await,
             _ if path.starts_with(account_page::PATH) && self.state.end_users.get().is_some() => {
                 account_page::respond(&request)
+            }
+            _ if client_module::PATHS.contains(&path) => {
+                Box::pin(self.serve_client(caller, &host, request)).await
+            }
+            #[cfg(feature = "oidc")]
+            _ if path.starts_with(oidc::PATH) => {
+                Box::pin(self.serve_oidc(caller, &host, request)).await
             }
             _ if path == live_socket::PATH => {
                 Box::pin(self.open_live_socket(caller, &host, request))

@@ -10,7 +10,7 @@ use crate::problem::{Problem, Result};
 /// The methods and headers that cross-origin requests may use.
 const METHODS: &str = "GET, POST, PUT, PATCH, DELETE";
 const HEADERS: &str = "accept, authorization, bonsaidb-patches, content-type, if-match, \
-                       if-none-match, if-range, last-event-id, range";
+                       idempotency-key, if-none-match, if-range, last-event-id, prefer, range";
 
 /// The origin of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,12 +38,12 @@ impl Origin {
             };
         };
         let text = origin.to_str().unwrap_or_default().to_ascii_lowercase();
-        if allowed.contains(&text) {
-            return Self::Allowed(origin.clone());
-        }
+        // The handshake of a WebSocket has no `Sec-Fetch-Site`, and the server's own origin may be on the list.
         let is_own = text.split("//").nth(1) == Some(host);
         if fetch_site.is_none() && is_own {
             Self::Same
+        } else if allowed.contains(&text) {
+            Self::Allowed(origin.clone())
         } else {
             Self::Foreign
         }
@@ -98,7 +98,14 @@ impl Origin {
                 "etag, retry-after, bonsaidb-warning, content-range, content-disposition",
             );
             headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
-            headers.append(header::VARY, HeaderValue::from_static("origin"));
+        }
+        // A shared cache must not give the response without those headers to an allowed origin.
+        if matches!(self, Self::Allowed(_))
+            || response.headers().contains_key(header::CACHE_CONTROL)
+        {
+            response
+                .headers_mut()
+                .append(header::VARY, HeaderValue::from_static("origin"));
         }
     }
 }

@@ -48,7 +48,7 @@ async fn anonymous_requests_get_401_before_their_body_is_read() {
                 segments.collect::<Vec<_>>().join("/")
             );
             let response = TestRequest {
-                body: "{".repeat(1_000),
+                body: "{".repeat(1_000).into(),
                 ..request_to(&http, &method, &target)
             }
             .send()

@@ -54,7 +54,7 @@ struct TestRequest<'a> {
     from: SocketAddr,
     is_secure: bool,
     request: hyper::http::request::Builder,
-    body: String,
+    body: Vec<u8>,
 }
 
 #[derive(Debug)]
@@ -87,7 +87,7 @@ fn request_to<'a>(http: &'a Http, method: &Method, target: &str) -> TestRequest<
         from: LOOPBACK.parse().unwrap(),
         is_secure: false,
         request: Request::builder().method(method).uri(target),
-        body: String::new(),
+        body: Vec::new(),
     }
 }
 
@@ -102,7 +102,7 @@ impl TestRequest<'_> {
     }
 
     fn body(self, body: &Value) -> Self {
-        let body = body.to_string();
+        let body = body.to_string().into();
         Self { body, ..self }
     }
 

@@ -40,9 +40,8 @@ impl Database {
     pub fn for_upload(&self) -> Self {
         let mut storage = self.storage.unrestricted();
         if let Some(session) = self.session().filter(|_| self.as_operator().is_none()) {
-            let mut actor = self.with_quota(Actor::of(session, &self.state.name).into_operator());
-            if let Some(quota) = &mut actor.quota {
-                quota.limits.document_bytes = u64::MAX;
+            let actor = self.with_quota(Actor::of(session, &self.state.name).into_operator());
+            if actor.quota.is_some() {
                 storage = storage.for_actor(actor);
             }
         }

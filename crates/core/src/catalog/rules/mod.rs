@@ -1,6 +1,8 @@
 //! The run-time definitions of access rules and memberships.
 
 mod check;
+#[doc(hidden)]
+pub mod partitions;
 
 use std::any::Any;
 use std::sync::Arc;

@@ -24,4 +24,19 @@ pub struct WriteToken {
 impl WriteToken {
     /// The retention time of results. A later retry would count as a new write, so clients stop retrying earlier.
     pub const RETENTION: Duration = Duration::from_secs(15 * 60);
+
+    /// Returns the token of the request with this digest. Its attempts may have different operations, as with a default of the time.
+    #[doc(hidden)]
+    pub const fn of_request(digest: [u8; 16]) -> Self {
+        Self {
+            client: digest,
+            slot: u16::MAX,
+            number: u64::MAX,
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn is_of_request(&self) -> bool {
+        *self == Self::of_request(self.client)
+    }
 }

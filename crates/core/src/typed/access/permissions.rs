@@ -28,6 +28,9 @@ pub enum AccessAction {
     /// The `create` grants do not apply to the session. Sign-up inserts a profile with it.
     #[doc(hidden)]
     CreateProfile,
+    /// The collections of attachments are open to the session. A form inserts a document and its files with it.
+    #[doc(hidden)]
+    Attach,
 }
 
 impl AccessAction {
@@ -35,6 +38,7 @@ impl AccessAction {
         match self {
             Self::Bypass => ["Access", "Bypass"],
             Self::CreateProfile => ["Access", "CreateProfile"],
+            Self::Attach => ["Access", "Attach"],
         }
     }
 }

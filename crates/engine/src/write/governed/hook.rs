@@ -136,6 +136,9 @@ impl Hook for Checks<'_> {
     }
 
     fn may_refer(&self, plan: &Plan<'_>, new: &NewReference<'_>) -> Result<bool> {
+        if !self.writer.concerns(self.rights.actor, new.link.source()) {
+            return Ok(true);
+        }
         self.allows_reference(plan, new.link, &new.id, &new.target)
     }
 

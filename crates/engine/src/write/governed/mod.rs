@@ -112,7 +112,7 @@ impl Writer {
     pub(crate) fn concerns(&self, actor: &Actor, collection: &CollectionName) -> bool {
         let schematic = &self.context.schematic;
         schematic.validators(collection).is_some()
-            || !actor.is_operator
+            || !(actor.is_operator || actor.attaches && schematic.holds_attachments(collection))
                 && (schematic.rules(collection).is_some()
                     || self.constraints.contains_key(collection))
     }

@@ -25,16 +25,63 @@ pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response
     Ok(Response::json(200, &files.collect::<Result<Vec<_>>>()?)?)
 }
 
-/// Downloads one.
-pub async fn get(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
+/// Downloads one, or its thumbnail.
+pub async fn get(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let owner = Owner::of(&context, Intent::Read).await?;
     let file = owner.find(context.param(3)).await?;
-    Ok(download::respond(
-        context.request,
-        &describe(&file),
-        file.created_at().representation(),
-        (owner, file),
-    ))
+    let (description, version) = (describe(&file), file.created_at().representation());
+    // A cache goes on serving a file that has become private, so neither time is long.
+    let caching = match (is_public(&context, &owner.document).await, query.take("v")) {
+        (true, Some(_)) => "public, max-age=86400",
+        (true, None) => "public, max-age=60",
+        (false, _) => download::PRIVATE,
+    };
+    match query.take_number::<u32>("thumbnail")? {
+        None => Ok(download::respond(
+            context.request,
+            &description,
+            version,
+            caching,
+            (owner, file),
+        )),
+        #[cfg(feature = "thumbnails")]
+        Some(pixels) => {
+            let (media_type, bytes) =
+                super::thumbnail::of(&owner.attached, &file, pixels, &owner.unrestricted).await?;
+            let description = Description {
+                size: bytes.len() as u64,
+                media_type: media_type.to_owned(),
+                ..description
+            };
+            Ok(download::respond(
+                context.request,
+                &description,
+                version,
+                caching,
+                bytes,
+            ))
+        }
+        #[cfg(not(feature = "thumbnails"))]
+        Some(_) => Err(Error::unsupported("build the server with the feature `thumbnails`").into()),
+    }
+}
+
+/// Whether a client without a login may read a document.
+async fn is_public(context: &RequestContext<'_>, document: &DocumentRef) -> bool {
+    let read = async {
+        let database = context
+            .access
+            .logins?
+            .anonymous()
+            .database_by_name(context.param(0))
+            .await
+            .ok()?;
+        database
+            .get_from_collection(document.id.clone(), &document.collection.name)
+            .await
+            .ok()?
+    };
+    read.await.is_some()
 }
 
 /// Uploads one.
@@ -64,7 +111,7 @@ pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response>
     abort.cancel();
     let unfinished = upload.file().clone();
     let file = upload.finish_async(&paying).await;
-    if matches!(file, Err(Error::QuotaExceeded(_))) {
+    if matches!(file, Err(Error::QuotaExceeded(_) | Error::Refused(_))) {
         owner
             .attached
             .delete_async(&unfinished, &owner.unrestricted)

@@ -18,11 +18,25 @@ pub trait ReadAt: Send + 'static {
     async fn read_at(&mut self, offset: u64) -> Result<Vec<u8>, Error>;
 }
 
+#[async_trait]
+impl ReadAt for Vec<u8> {
+    async fn read_at(&mut self, offset: u64) -> Result<Vec<u8>, Error> {
+        Ok(self
+            .get(offset.try_into().unwrap_or(usize::MAX)..)
+            .unwrap_or_default()
+            .to_vec())
+    }
+}
+
+/// The `Cache-Control` with which each use of a cached copy is authorized again.
+pub const PRIVATE: &str = "private, no-cache";
+
 /// Responds with a file. `version` changes with its contents.
 pub fn respond(
     request: &Request,
     file: &Description,
     version: i64,
+    caching: &str,
     contents: impl ReadAt,
 ) -> Response {
     let size = file.size;
@@ -45,10 +59,10 @@ pub fn respond(
             stream(206, file, range, contents).with_header("content-range", text)
         }
     };
-    // Each use of a cached copy is authorized again.
+
     response
         .with_header("etag", etag)
-        .with_header("cache-control", "private, no-cache".to_owned())
+        .with_header("cache-control", caching.to_owned())
 }
 
 fn stream(status: u16, file: &Description, range: Range<u64>, contents: impl ReadAt) -> Response {

@@ -2,7 +2,10 @@
 
 pub mod attachments;
 mod download;
+pub mod form;
 pub mod plain;
+#[cfg(feature = "thumbnails")]
+mod thumbnail;
 mod upload;
 
 use bonsaidb_core::Error;

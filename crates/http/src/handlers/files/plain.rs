@@ -46,7 +46,8 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
 }
 
 /// Downloads a file.
-pub async fn get(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
+pub async fn get(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
+    query.take("v");
     let file = find(&context).await?;
     // One block at a time: the quota counts only the bytes that are being sent.
     let contents = file.contents().await?.with_buffer_size(0);
@@ -58,6 +59,7 @@ pub async fn get(context: RequestContext<'_>, _: &mut Query) -> Result<Response>
         context.request,
         &describe(&file, file.path(), contents.len()),
         version,
+        download::PRIVATE,
         contents,
     ))
 }

@@ -18,10 +18,7 @@ impl<'a> Parts<'a> {
     /// Fails if the headers announce too many bytes, or something else than the whole file.
     pub fn of(context: &RequestContext<'a>, bytes_max: u64) -> Result<Self> {
         let request = context.request;
-        let is_form = request
-            .header("content-type")
-            .is_some_and(|kind| kind.starts_with("multipart/form-data"));
-        if is_form
+        if request.is_form()
             || request
                 .header("content-range")
                 .or(request.header("content-encoding"))
@@ -41,7 +38,7 @@ impl<'a> Parts<'a> {
         let announced = request
             .header("content-length")
             .and_then(|text| text.parse().ok());
-        parts.check(announced.unwrap_or_default())?;
+        check_size(announced.unwrap_or_default(), bytes_max)?;
         Ok(parts)
     }
 
@@ -55,19 +52,19 @@ impl<'a> Parts<'a> {
             }),
         };
         self.received += part.as_ref().map_or(0, |part| part.bytes.len() as u64);
-        self.check(self.received).map(|()| part)
+        check_size(self.received, self.bytes_max).map(|()| part)
     }
+}
 
-    fn check(&self, bytes: u64) -> Result<()> {
-        if bytes > self.bytes_max {
-            return Err(Problem::new(
-                413,
-                "body-too-long",
-                format!("this file may have at most {} bytes", self.bytes_max),
-            ));
-        }
-        Ok(())
+pub fn check_size(bytes: u64, bytes_max: u64) -> Result<()> {
+    if bytes > bytes_max {
+        return Err(Problem::new(
+            413,
+            "body-too-long",
+            format!("this file may have at most {bytes_max} bytes"),
+        ));
     }
+    Ok(())
 }
 
 /// A task that starts when this guard is dropped, also if the client disconnects. If it fails, the upload's lease expires.

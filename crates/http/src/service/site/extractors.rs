@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use axum::extract::{FromRequestParts, OptionalFromRequestParts};
+use axum::response::{IntoResponseParts, ResponseParts};
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{HasSession, Identity, Session};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use hyper::http::request::Parts;
 
+use crate::end_users::Accounts;
 use crate::problem::{Problem, Result};
 
 /// The user who is logged in, by the cookie or a bearer token. Any other client gets the status 401, unless the route
@@ -31,6 +33,28 @@ pub struct Visitor(pub AsyncDatabase);
 #[derive(Clone, Debug)]
 pub struct Unrestricted(pub AsyncDatabase);
 
+/// The part of a route's response that logs the client in as the end user with this id, by the cookie: `(LogIn(id), Redirect::to("/"))`.
+/// **The route must have authenticated that user.** An account that is suspended or unverified gives an error instead.
+#[derive(Clone, Copy, Debug)]
+pub struct LogIn(pub u64);
+
+impl IntoResponseParts for LogIn {
+    type Error = std::convert::Infallible;
+
+    fn into_response_parts(self, mut parts: ResponseParts) -> Result<ResponseParts, Self::Error> {
+        parts.extensions_mut().insert(self);
+        Ok(parts)
+    }
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Accounts {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self> {
+        Ok(Handles::of(parts)?.accounts.clone())
+    }
+}
+
 /// The request extension from which the extractors read.
 #[derive(Clone)]
 pub(super) struct Handles {
@@ -38,6 +62,7 @@ pub(super) struct Handles {
     /// An error if the request has invalid credentials, or they cannot be checked.
     pub visitor: Result<AsyncStorage>,
     pub unrestricted: AsyncStorage,
+    pub accounts: Accounts,
 }
 
 impl Handles {

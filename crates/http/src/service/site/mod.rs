@@ -22,7 +22,7 @@ use tokio::time::timeout;
 use tower_service::Service;
 
 use self::extractors::Handles;
-pub use self::extractors::{Unrestricted, User, Visitor};
+pub use self::extractors::{LogIn, Unrestricted, User, Visitor};
 use super::api::{self, RESPONSE_TIMEOUT};
 use super::authentication::Authenticator;
 use super::body::{self, HttpBody, RequestBody};
@@ -113,17 +113,28 @@ impl Http {
             read.ok_or_else(api::too_many_anonymous)??
         };
 
-        let visitor = match auth {
+        let visitor = match &auth {
             Ok(auth) => auth.revalidate().await.map(|()| auth.storage().clone()),
-            Err(problem) => Err(problem),
+            Err(problem) => Err(problem.clone()),
         };
         head.extensions.insert(Handles {
             database: Arc::clone(&site.database),
             visitor,
             unrestricted: state.storage.clone(),
+            accounts: crate::end_users::Accounts::of(self.state.end_users.get()),
         });
 
-        let response = site.call(Request::from_parts(head, body.into())).await?;
+        let mut response = site.call(Request::from_parts(head, body.into())).await?;
+        if let Some(LogIn(id)) = response.extensions_mut().remove() {
+            let account = self.end_users()?.active(id).await?;
+            let cookie = auth?
+                .log_in_end_user(&account)
+                .await?
+                .cookie
+                .parse()
+                .map_err(Error::internal)?;
+            response.headers_mut().append(header::SET_COOKIE, cookie);
+        }
         let media_type = response.headers().get(header::CONTENT_TYPE);
         if !media_type.is_some_and(|kind| kind.as_bytes().starts_with(EVENT_STREAM.as_bytes())) {
             let erase = |body: Body| HttpBody::streamed(body.map_err(Into::into).boxed_unsync());

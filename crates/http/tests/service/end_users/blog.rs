@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering::SeqCst;
 
 use bonsaidb_core::access::{self, Audience};
 use bonsaidb_core::schema::{Ref, Schema};
-use bonsaidb_files::Attachments;
+use bonsaidb_files::{Attachments, Photos};
 
 use super::*;
 
@@ -102,7 +102,7 @@ impl Draft {
 
 #[derive(Debug, Schema)]
 #[schema(name = "blog", collections = [Author, Post, Like, Diary, Vote, Draft])]
-#[schema(include = [Attachments<Post>, Attachments<Diary>])]
+#[schema(include = [Attachments<Post>, Attachments<Diary>, Photos<Like, 200_000, 2>])]
 pub struct Blog;
 
 pub fn limits() -> SignUp {

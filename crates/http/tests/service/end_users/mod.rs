@@ -14,6 +14,11 @@ mod links;
 #[cfg(feature = "files")]
 mod live;
 mod logins;
+#[cfg(feature = "thumbnails")]
+mod photos;
+#[cfg(feature = "files")]
+mod retries;
+mod routes;
 mod sign_up;
 #[cfg(feature = "smtp")]
 mod smtp;

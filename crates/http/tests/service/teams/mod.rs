@@ -198,7 +198,7 @@ impl World {
             &method.parse().unwrap(),
             &format!("{base}{target}"),
         );
-        body.clone_into(&mut request.body);
+        body.as_bytes().clone_into(&mut request.body);
         match self.tokens.get(user) {
             Some(token) => request.bearer(token),
             None => request,

@@ -1,0 +1,40 @@
+// Filters and queries as objects, and their text.
+
+const COMPARISONS = { $eq: "==", $ne: "!=", $lt: "<", $le: "<=", $gt: ">", $ge: ">=", $in: "in" };
+const METHODS = { $contains: "contains", $startsWith: "starts_with", $endsWith: "ends_with" };
+
+const isObject = (value) => value != null && Object.getPrototypeOf(value) === Object.prototype;
+
+function literal(value) {
+  // Leaving the condition out would select too much.
+  if (value === undefined || Number.isNaN(value)) throw new TypeError(`A filter has the value ${value}.`);
+  if (Array.isArray(value)) return `[${value.map(literal)}]`;
+  return typeof value === "bigint" ? String(value) : JSON.stringify(value);
+}
+
+/** Quotes the values in the text of a filter: filter`len(tags) > ${count}`. */
+export const filter = (parts, ...values) => String.raw(parts, ...values.map(literal));
+
+/** Returns the conditions of a filter on the value at `path`, which must all hold. */
+function conditions(where, path = "@") {
+  if (path === "@" && typeof where === "string") return [`(${where})`];
+  if (!isObject(where)) return [`${path} == ${literal(where)}`];
+  const all = (one) => `(${conditions(one, path).join(" && ") || "!($id in [])"})`;
+  return Object.entries(where).flatMap(([name, value]) => {
+    if (Object.hasOwn(COMPARISONS, name)) return `${path} ${COMPARISONS[name]} ${literal(value)}`;
+    if (Object.hasOwn(METHODS, name)) return `${path}.${METHODS[name]}(${literal(value)})`;
+    if (name === "$and") return value.map(all);
+    if (name === "$or") return `(${value.map(all).join(" || ") || "$id in []"})`;
+    if (name === "$not") return `!${all(value)}`;
+    if (name === "$id") return conditions(value, path === "@" ? name : `${path}.$id`);
+    if (name.startsWith("$")) throw new TypeError(`A filter has no operator ${name}.`);
+    return conditions(value, `${path}[${JSON.stringify(name)}]`);
+  });
+}
+
+/** Returns the parameters of a query. Lists are joined by commas, and `asYouType` becomes `as_you_type`. */
+function parameters({ where = {}, ...others } = {}) {
+  const given = Object.entries({ ...others, where: conditions(where).join(" && ") || undefined });
+  const used = given.filter(([, value]) => value !== undefined && value !== false && !(Array.isArray(value) && !value.length));
+  return used.map(([name, value]) => [name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`), String(value)]);
+}

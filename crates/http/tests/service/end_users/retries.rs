@@ -1,0 +1,75 @@
+//! Requests with an `Idempotency-Key`, repeated after a restart.
+
+use super::blog::limits;
+use super::*;
+
+async fn send(
+    site: &Site,
+    login: &Value,
+    key: &str,
+    (line, revision, body): &(&str, &str, Value),
+) -> (u16, Value) {
+    let (http, (method, path)) = (site.server.http(), line.split_once(' ').unwrap());
+    let mut request = request_to(
+        &http,
+        &method.parse().unwrap(),
+        &format!("/api/db/site/{path}"),
+    );
+    if !revision.is_empty() {
+        request = request.with("if-match", revision);
+    }
+    let request = request
+        .bearer(login["token"].as_str().unwrap())
+        .with("idempotency-key", key)
+        .with("prefer", "return=minimal");
+    let response = request.body(body).send().await;
+    (
+        response.status,
+        serde_json::from_slice(&response.body).unwrap_or_default(),
+    )
+}
+
+#[tokio::test]
+async fn a_repeated_request_gets_its_first_response_and_writes_nothing() {
+    let (site, ada, eve) = Site::blog(limits()).await;
+    let post = |text| json!({"user": ada["id"], "text": text});
+    let changes = json!([
+        {"update": "posts", "id": 1, "rev": "2", "doc": post("d")},
+        {"insert": "posts", "doc": post("e")},
+    ]);
+    let requests = [
+        ("POST docs/posts", "", post("a")),
+        ("PUT docs/posts/1", "0", post("b")),
+        ("PATCH docs/posts/1", "1", json!({"text": "c"})),
+        ("POST transaction", "", changes),
+        ("DELETE docs/posts/1", "3", Value::Null),
+        ("DELETE docs/posts?all", "", Value::Null),
+    ];
+    let mut responses = Vec::new();
+    for request in &requests {
+        responses.push(send(&site, &ada, "key", request).await);
+    }
+    let site = Site::open_blog(site.close().await, limits()).await;
+    for (request, first) in requests.iter().zip(responses) {
+        assert!(first.0 < 300, "{first:?}");
+        assert_eq!(send(&site, &ada, "key", request).await, first);
+        assert_eq!(
+            site.get(&ada, "db/site/docs/posts?count").await.expect(200),
+            0
+        );
+    }
+    assert_eq!(send(&site, &eve, "key", &requests[0]).await.0, 403);
+    assert_eq!(send(&site, &ada, "other", &requests[1]).await.0, 412);
+    assert_eq!(send(&site, &ada, "other", &requests[0]).await.1["id"], 3);
+    assert_eq!(
+        send(
+            &site,
+            &ada,
+            "key",
+            &("DELETE docs/posts?all&non_atomic", "", Value::Null)
+        )
+        .await
+        .0,
+        400
+    );
+}
