@@ -14,7 +14,7 @@ addEventListener("hashchange", () => location.reload());
 
 const PROBLEMS = new Map([
   ["email-taken", "An account has this address already. Log in to it with its password, and link the provider there."],
-  ["identity-taken", "This login belongs to another account already."],
+  ["identity-taken", "This login belongs to another account, or yours has one at this provider already."],
   ["login-expired", "It has taken too long, or has begun in another tab or browser. Try again."],
   ["provider-refused", "It was cancelled at the provider."],
   ["sign-up-closed", "This site accepts no new users."],

@@ -63,6 +63,7 @@ export interface Database<D> extends Connection {
   /** Leaves the page for a provider, which returns to it. */
   logInWith(provider: string): void;
   link(provider: string, password?: string): Promise<void>;
+  /** It ends all sessions of the user. */
   unlink(provider: string, password?: string): Promise<void>;
 }
 
@@ -88,7 +89,7 @@ export interface Collection<D, C extends Shape> {
   watchOne<I extends Include<C> = never>(id: C["id"], show: (item: Found<D, C, I> | null) => void, options?: LiveOptions & { include?: I[] }): Stop;
 
   /** Stores a document with its files, 16 MiB in all, or nothing. The result of a write lacks `doc` if the user may not read it. */
-  add(doc: C["input"], options?: Abortable & { files?: Iterable<File> }): Promise<Item<C>>;
+  add(doc: C["input"], options?: Abortable & { files?: Iterable<File | undefined> }): Promise<Item<C>>;
   /** Replaces all fields, also those that this page does not know. */
   put(id: C["id"], doc: C["input"], options?: WriteOptions): Promise<Item<C>>;
   /** Changes only the given fields. */
@@ -126,6 +127,7 @@ export interface Query<D, C extends Shape, I> {
   search?: string;
   asYouType?: boolean;
   snippets?: number;
+  skipUnreadable?: boolean;
 }
 
 /** Quotes the values in the text of a filter. */
@@ -141,7 +143,7 @@ type Target<D, C extends Shape, F> = Of<D, C["references"][F & keyof C["referenc
 type Fields<D, C extends Shape> = { $id?: Test<C["id"]> } & {
   [F in keyof C["doc"]]?: Test<C["doc"][F]> | (F extends keyof C["references"] ? Fields<D, Target<D, C, F>> : never);
 };
-type Test<T> = T | { $eq?: T; $ne?: T; $lt?: T; $le?: T; $gt?: T; $ge?: T; $in?: T[] } | Inner<T>;
+type Test<T, V = T | (string extends T ? Date : never)> = V | { $eq?: V; $ne?: V; $lt?: V; $le?: V; $gt?: V; $ge?: V; $in?: V[] } | Inner<T>;
 type Inner<T> = T extends string ? { $contains?: string; $startsWith?: string; $endsWith?: string }
   : T extends Array<infer Element> ? { $contains: Element }
   : T extends object ? { [F in keyof T]?: Test<T[F]> } : never;

@@ -61,13 +61,13 @@ class Collection {
   }
 
   watchOne(id, show, { include, ...options } = {}) {
-    return this.watch({ where: { $id: { $eq: id } }, include }, ({ items }) => show(items[0] ?? null), options);
+    return this.watch({ where: { $id: id }, include }, ({ items }) => show(items[0] ?? null), options);
   }
 
   async add(doc, { files = [], ...options } = {}) {
     const form = new FormData();
     form.set("doc", JSON.stringify(doc));
-    for (const file of files) form.append("file", file);
+    for (const file of files) if (file) form.append("file", file);
     return this.#write("POST", this.#all(), form.has("file") ? form : doc, options);
   }
 
@@ -76,7 +76,9 @@ class Collection {
   }
 
   async update(id, patch, options) {
-    return this.#write("PATCH", this.#one(id), patch, options);
+    const quoted = (paths) => Object.fromEntries(Object.entries(paths).map(([path, value]) => [fieldText(path), value]));
+    const entries = Object.entries(patch).map(([name, value]) => [name, /^\$(set|increment|push|remove|compute)$/.test(name) ? quoted(value) : value]);
+    return this.#write("PATCH", this.#one(id), Object.fromEntries(entries), options);
   }
 
   async modify(id, change) {

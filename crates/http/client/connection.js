@@ -36,6 +36,10 @@ export class Connection {
   #socket = new LiveSocket(this);
   #listeners = new Set();
   #tabs;
+  /** The number of logins and logouts. A request does not outlast one. */
+  #logins = 0;
+  /** The last write to each target, while it runs. */
+  #writes = new Map();
 
   constructor({ url, token, retryMs = 30_000, parse = JSON.parse } = {}) {
     const isServed = /^https?:.*\/api\/client\.js$/.test(import.meta.url);
@@ -64,6 +68,7 @@ export class Connection {
 
   #adopt(token) {
     this.#token = token;
+    this.#logins++;
     this.#socket.restart();
     for (const listener of this.#listeners) queueMicrotask(listener);
   }
@@ -76,7 +81,7 @@ export class Connection {
   /** Sends a request. It retries a `GET`, and one with an idempotency key. `read` runs within each attempt. */
   async request(method, to, { retry, read = (response) => response, ...options } = {}) {
     retry ??= method === "GET" || "idempotency-key" in (options.headers ?? {});
-    const [deadline, token] = [Date.now() + this.retryMs, this.#token];
+    const [deadline, logins] = [Date.now() + this.retryMs, this.#logins];
     for (let failures = 0; ; failures++) {
       try {
         return await this.#attempt(method, to, options, read);
@@ -84,7 +89,7 @@ export class Connection {
         if (!retry || !RETRIED_STATUSES.includes(problem.status) || Date.now() >= deadline) throw problem;
         await sleep(backoff(failures));
         // The device may have slept, or another user may have logged in.
-        if (Date.now() >= deadline || token !== this.#token) throw problem;
+        if (Date.now() >= deadline || logins !== this.#logins) throw problem;
       }
     }
   }
@@ -120,9 +125,15 @@ export class Connection {
     return text ? this.parse(text) : undefined;
   }
 
-  /** Sends a transaction, which takes effect once however often it is retried. */
+  /** Sends a transaction, which takes effect once however often it is retried. It waits for earlier ones to its target. */
   write(method, to, value, { rev, signal } = {}) {
-    return this.send(method, to, value, { signal, headers: { "idempotency-key": randomKey(), ...(rev && { "if-match": `"${rev}"` }) } });
+    const headers = { "idempotency-key": randomKey(), ...(rev && { "if-match": `"${rev}"` }) };
+    const [logins, copy] = [this.#logins, value instanceof FormData ? value : value && JSON.parse(JSON.stringify(value))];
+    const cancel = () => Promise.reject(new Problem({ status: 401, type: "invalid-credentials", detail: "The login has changed before this write was sent." }));
+    const send = () => (logins === this.#logins ? this.send(method, to, copy, { signal, headers }) : cancel());
+    const done = (this.#writes.get(to)?.then(send, send) ?? send()).finally(() => this.#writes.get(to) === done && this.#writes.delete(to));
+    this.#writes.set(to, done);
+    return done;
   }
 
   /** Calls `show` with each result of a target. Returns the function that stops this. */

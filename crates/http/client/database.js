@@ -92,6 +92,7 @@ class Database extends Connection {
 
   async unlink(provider, password) {
     await this.#changeLink("DELETE", provider, password);
+    this.loginChanged();
   }
 
   #changeLink(method, provider, password) {

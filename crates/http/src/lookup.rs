@@ -56,6 +56,17 @@ impl Collection {
 
     /// Parses an id from a path segment.
     pub fn id(&self, text: &str) -> Result<DocumentId> {
+        // An id with several fields may also come as the JSON that responses have.
+        if text.starts_with(['[', '{'])
+            && matches!(
+                self.layout,
+                KeyLayout::Composite(_) | KeyLayout::Enum { .. }
+            )
+            && let Ok(json) = Json::parse(text.as_bytes())
+            && let Ok(id) = self.id_from_json(json)
+        {
+            return Ok(id);
+        }
         Ok(DocumentId::try_from(&*self.layout.parse(text)?)?)
     }
 

@@ -152,6 +152,9 @@ pub trait Logins: Debug + Sync {
     /// Storage errors.
     async fn log_in_as(&self, username: &str, id: u64) -> Result<LoggedIn>;
 
+    /// Returns the fingerprint of the request's session, unless that is a token's.
+    fn session(&self) -> Option<u128>;
+
     /// Returns the handle that the client would have without a login.
     fn anonymous(&self) -> &AsyncStorage;
 

@@ -11,7 +11,8 @@ use bonsaidb_core::key::{KeyKind, KeyLayout};
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use serde_json::Value;
 
-use crate::lookup::short_name;
+use crate::handlers::example;
+use crate::lookup::{Collection, short_name};
 
 /// Returns the entry of a database in the interface `Databases` of the client.
 pub fn declare(
@@ -44,9 +45,14 @@ pub fn declare(
                 ids.insert(field.clone(), id(&key.id_layout));
             }
         }
+        let least = with_defaults(
+            &Collection::of(schematic, name),
+            &definition.document_type().contents,
+        )
+        .unwrap_or_default();
         let [doc, input] = [false, true].map(|is_input| {
             Printer {
-                is_input,
+                written: if is_input { &Value::Null } else { &least },
                 ids: &ids,
                 above: Vec::new(),
                 aliases: &mut aliases,
@@ -75,9 +81,21 @@ pub fn declare(
     Ok(lines.join("\n") + "\n")
 }
 
+/// Returns a document that has all its defaults. It lacks the fields with `skip_serializing_if`, which a type does not tell.
+fn with_defaults(collection: &Collection, contents: &Type) -> Option<Value> {
+    let (required, mut json) = (example::of(contents).ok()?.to_string(), Vec::new());
+    collection
+        .write(
+            &collection.read(required.as_bytes()).ok()?.contents,
+            &mut json,
+        )
+        .ok()?;
+    serde_json::from_slice(&json).ok()
+}
+
 struct Printer<'a> {
-    /// Whether fields with a default are optional.
-    is_input: bool,
+    /// The fields at the top that are there although they have a default.
+    written: &'a Value,
     /// The type of the ids in each foreign key.
     ids: &'a BTreeMap<String, &'static str>,
     /// For each enclosing type, the number of its alias if it contains itself.
@@ -143,7 +161,8 @@ impl Printer<'_> {
         let field = |Field {
                          name, ty, absent, ..
                      }: &Field| {
-            let mark = if self.is_input && *absent != Absent::Error {
+            let is_written = self.above.len() == 1 && self.written.get(&**name).is_some();
+            let mark = if !is_written && *absent != Absent::Error {
                 "?"
             } else {
                 ""
@@ -175,6 +194,9 @@ impl Printer<'_> {
             (Tagging::Internal(tag) | Tagging::Adjacent(tag, _), true) => {
                 format!("{{ {}: {name} }}", quote(tag))
             }
+            (Tagging::Internal(tag), false) if matches!(variant.ty, Type::Opaque | Type::Any) => {
+                format!("{{ {}: {name}; [key: string]: any }}", quote(tag))
+            }
             (Tagging::Internal(tag), false) => {
                 format!("{{ {}: {name} }} & ({content})", quote(tag))
             }
@@ -204,4 +226,42 @@ const fn id(layout: &KeyLayout) -> &'static str {
 
 fn quote(text: &str) -> String {
     Value::from(text).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::schema::{Collection, Schema};
+    use serde::{Deserialize, Serialize};
+
+    #[derive(Serialize, Deserialize, Collection)]
+    #[collection(name = "pages")]
+    struct Page {
+        title: Option<String>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        blocks: Vec<Block>,
+    }
+
+    #[derive(Serialize, Deserialize)]
+    enum Block {
+        Rule,
+        List(Vec<Block>),
+    }
+
+    #[test]
+    fn a_field_that_may_be_skipped_is_optional() {
+        let text = super::declare(
+            "site",
+            &Page::schematic().unwrap(),
+            &[&Page::collection_name()],
+        )
+        .unwrap();
+        for part in [
+            r#"doc: { "title": string | null; "blocks"?: "#,
+            r#"input: { "title"?: "#,
+            r#""Rule" | { "List": "#,
+            "type Recursive0 = ",
+        ] {
+            assert!(text.contains(part), "{text}");
+        }
+    }
 }

@@ -46,19 +46,19 @@ function liveList(collection, className, query, show) {
   return [list, more];
 }
 
-function photo({ id, doc }, thumbnail) {
+function photo({ id, rev, doc }, thumbnail) {
   const image = doc.photo && h("img", { alt: "", loading: "lazy" });
-  if (image) recipes.fileUrl(id, doc.photo, { thumbnail, v: 1 }).then((url) => (image.src = url), image.remove.bind(image));
+  if (image) recipes.fileUrl(id, doc.photo, { thumbnail, v: rev }).then((url) => (image.src = url), image.remove.bind(image));
   return image;
 }
 
-const byline = ({ doc, included }) => h("small", {}, included.author?.doc.name, " · ", doc.public ? "Public" : included.home?.doc.name ?? "Private");
+const byline = ({ doc, included }) => h("small", {}, included.author?.doc.name, " · ", doc.public ? "Public" : doc.home ? included.home?.doc.name ?? "A former household" : "Private");
 
 /** Returns the choice of who sees a recipe. `audience` turns its value into fields. */
 function audienceField(value, onchange) {
   const option = (own, text) => h("option", { value: own, selected: own === value }, text);
   const select = h("select", { name: "audience", onchange }, option("", "Only me"), option("public", "Everyone"));
-  homes.list().then(({ items }) => select.append(...items.map(({ id, doc }) => option(id, doc.name))), report);
+  homes.list().then(({ items }) => (select.append(...items.map(({ id, doc }) => option(id, doc.name))), value && (select.value = value)), report);
   return h("label", {}, "Who sees it", select);
 }
 const audience = (value) => ({ public: value === "public", home: (value !== "public" && value) || null });
@@ -112,20 +112,24 @@ function showAccount() {
   const household = ({ id, doc: home }) => {
     const isFounder = home.founder === me.id;
     // A former member knows the old link.
-    const remove = async (member) => (isFounder && (await homes.update(id, { invitation: crypto.randomUUID() })), members.delete(member));
+    const renewal = () => (isFounder ? [{ patch: "homes", id, doc: { invitation: crypto.randomUUID() } }] : []);
+    const remove = (member) => db.transaction([...renewal(), { delete: "members", id: member }]);
     const member = ({ id, doc, included }) => row(included.cook?.doc.name, isFounder !== (doc.cook === me.id) && button(isFounder ? "Remove" : "Leave", () => remove(id)));
     return h("section", {},
       row(h("h2", {}, home.name), isFounder && button("Dissolve", () => homes.delete(id))),
       liveList(members, "members", { where: { home: id }, include: ["cook"] }, member),
       field("Invite by this link", "link", { readOnly: true, value: `${location.origin}/#join/${id}/${home.invitation}` }));
   };
-  const found = async ({ name }, invitation = crypto.randomUUID()) => join((await homes.add({ name, invitation, founder: me.id })).id, invitation);
+  const found = ({ name }, id = crypto.randomUUID(), invitation = crypto.randomUUID()) => db.transaction([
+    { insert: "homes", id, doc: { name, invitation, founder: me.id } },
+    { insert: "members", doc: { cook: me.id, home: id, invitation } },
+  ]);
   const password = field("Your password, unless you have just used a provider", "password", { type: "password", required: false });
   const typed = () => password.lastChild.value || undefined;
   return [
     row(h("h1", {}, me.user), button("Log out", () => db.logOut())),
     liveList(homes, "homes", {}, household),
-    h("section", {}, form("Found a household", field("Its name", "name"), found)),
+    h("section", {}, form("Found a household", field("The name of a new household", "name"), found)),
     h("section", {}, password, row(
       providers.map((name) => (me.linked?.includes(name) ? h("small", {}, `Linked to ${name}`) : button(`Link ${name}`, () => db.link(name, typed())))),
       button("Delete my account and recipes", () => db.deleteAccount(typed())))),

@@ -50,6 +50,7 @@ export async function run(username: string, url?: string) {
   equal(await recipes.count({ where: { $or: [{ title: { $in: ["a"] } }, { title: { $gt: "b", $startsWith: "c" } }], author: { name: username } } }), 2);
   equal([await recipes.count({ where: { $or: [] } }), await recipes.count({ where: { $and: [{}], $not: { $id: first.id } } })], [0, 2]);
   equal(await refusal(recipes.list({ where: { title: undefined } })), "TypeError");
+  equal([await refusal(recipes.list({ where: { title: {} } })), await refusal((async () => filter`title == "${odd}"`)())], ["TypeError", "TypeError"]);
   const all = [];
   for await (const { doc } of recipes.iterate({ order: "-title", limit: 1, skip: 1 })) all.push(doc.title);
   equal(all, [odd, "a"]);
@@ -58,7 +59,10 @@ export async function run(username: string, url?: string) {
   equal([included.author?.doc.name, included.comments.map(({ doc }) => doc.text)], [username, ["fine"]]);
 
   await Promise.all([1, 2, 3].map(() => recipes.modify(first.id, (doc) => (doc.text += "!"))));
-  const renamed = await recipes.update(first.id, { title: "z" });
+  // The retry of the first must not overtake the second.
+  const working = fetch;
+  globalThis.fetch = () => ((globalThis.fetch = working), Promise.reject(new TypeError("unsent")));
+  const [, renamed] = await Promise.all(["y", "z"].map((title) => recipes.update(first.id, { title })));
   equal(renamed.doc.text, "peas!!!");
   await until(() => shown!.join() === `${odd},c,z`);
   equal(await refusal(recipes.delete(first.id, { rev: first.rev })), [412, null]);

@@ -11,6 +11,8 @@ use super::node::{Helper, Node};
 use super::person::Person;
 use super::recipes::recipes;
 
+const UNCONFIRMED: &str = "give your password, or log in by your provider again";
+
 /// Starts a provider with a new key, and without sessions.
 fn provider(address: SocketAddr, node: &Node) -> Helper {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/app/provider.mjs");
@@ -55,10 +57,8 @@ async fn a_provider_signs_up_logs_in_and_links_only_by_its_subject() -> Result<(
         address.port()
     ));
     let first = provider(address, &node);
-    let ada = Person::by_provider(&url, "ada")
-        .await?
-        .linked_account()
-        .await?;
+    let earlier = &mut Person::by_provider(&url, "ada").await?;
+    let ada = earlier.linked_account().await?;
     assert_eq!(
         json!([ada["user"], ada["email"], ada["verified"]]),
         json!(["ada", "ada@example.com", true])
@@ -68,6 +68,10 @@ async fn a_provider_signs_up_logs_in_and_links_only_by_its_subject() -> Result<(
     let _rotated = provider(address, &node);
     let again = &mut Person::by_provider(&url, "ada").await?;
     assert_eq!(again.linked_account().await?["id"], ada["id"]);
+
+    // That login confirms no other session, which may be stolen.
+    earlier.click("Delete my account and recipes").await?;
+    earlier.see("#problem", &[UNCONFIRMED]).await?;
 
     // Her address and her name open nothing.
     Person::by_provider(&url, "ada+other")
@@ -83,11 +87,7 @@ async fn a_provider_signs_up_logs_in_and_links_only_by_its_subject() -> Result<(
     let ben = &mut Person::at(&url).await?;
     ben.sign_up("ben").await?;
     ben.click("Link test").await?;
-    ben.see(
-        "#problem",
-        &["give your password, or log in by your provider again"],
-    )
-    .await?;
+    ben.see("#problem", &[UNCONFIRMED]).await?;
     ben.enter("password", "a tree in a pot").await?;
     ben.click("Link test").await?;
     ben.log_in_at_provider("benjamin").await?;
@@ -109,6 +109,15 @@ async fn a_provider_signs_up_logs_in_and_links_only_by_its_subject() -> Result<(
         "ben",
     )
     .await?;
+
+    ben.evaluate(&format!("location = '{url}'")).await?;
+    ben.linked_account().await?;
+    ben.evaluate(&format!(
+        "void {db}.then(db => db.unlink('test', 'a tree in a pot'))"
+    ))
+    .await?;
+    ben.click("Log in with test").await?;
+    assert_eq!(ben.linked_account().await?["user"], "benjamin");
 
     for (target, kind) in [
         ("/callback?code=a&state=b", "login-expired"),

@@ -1,10 +1,11 @@
-//! A browser test of the recipe site, with two cooks and a visitor.
+//! Tests of the recipe site: in browsers, with two cooks and a visitor, and on three nodes.
 
 use std::process::Command;
 
 use anyhow::Result;
+use serde_json::json;
 
-use super::node::Node;
+use super::node::{Node, wait};
 use super::person::{MARKUP, Person};
 
 const TITLES: &str = ".cards h2";
@@ -117,4 +118,50 @@ async fn a_recipe_is_private_then_shared_then_public() -> Result<()> {
     visitor
         .see("h1, .comments", &["This recipe is private or gone"])
         .await
+}
+
+#[test]
+#[ignore = "slow: hashes passwords at their real cost on three nodes"]
+fn a_form_is_stored_and_paid_for_once_across_nodes_and_kills() {
+    const RECIPES: &str = "/api/db/recipes/docs/recipes";
+    let first = Node::serving(recipes);
+    let ada = first.expect(
+        201,
+        "POST /api/sign-up",
+        &[],
+        r#"{"username": "ada", "password": "a tree in a pot"}"#,
+    );
+    let (login, mut nodes) = (ada.bearer(), first.into_cluster());
+    let doc = json!({"title": "", "text": "", "public": false, "author": ada.json()["id"]});
+    let part = "\r\n--cut\r\nContent-Disposition: form-data; name=";
+    let form = format!("{part}doc\r\n\r\n{doc}{part}file; filename=a.gif\r\n\r\nGIF89a\r\n--cut--");
+    let headers = [
+        &*login,
+        "Idempotency-Key: 1",
+        "Content-Type: multipart/form-data; boundary=cut",
+    ];
+    let post = |node: &Node| {
+        wait(|| {
+            Some(node.send(&format!("POST {RECIPES}"), &headers, &form))
+                .filter(|one| one.status < 500)
+        })
+        .json()
+    };
+    let id = post(&nodes[1])["id"].take();
+    for killed in 0..3 {
+        nodes[killed].kill();
+        assert_eq!(post(&nodes[(killed + 1) % 3])["id"], id);
+        nodes[killed].serve("");
+        let (node, file) = (
+            &nodes[killed],
+            format!("GET {RECIPES}/{}/files/a.gif", id.as_str().unwrap()),
+        );
+        wait(|| (node.send(&file, &[&login], "").body == "GIF89a").then_some(()));
+        node.expect(404, &file, &[], "");
+        // The profile, the recipe, and the entry and the chunk of its file.
+        wait(|| {
+            (node.send("GET /api/login", &[&login], "").json()["usage"]["documents"] == 4)
+                .then_some(())
+        });
+    }
 }

@@ -269,7 +269,7 @@ impl Engine {
         self.housekeeper.repairer.repair(); // The opening may have met some.
         self.live.attach(self);
         self.key_value.start()?;
-        super::expiry_sweeper::start(self);
+        super::sweeper::start(self);
         Ok(())
     }
 

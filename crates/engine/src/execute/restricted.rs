@@ -4,6 +4,7 @@
 #![deny(clippy::wildcard_enum_match_arm)]
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
@@ -11,7 +12,7 @@ use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Segment
 use bonsaidb_core::internal::request::change::{Change, ChangeRequest, Matching, Subject};
 use bonsaidb_core::internal::request::page::{Binding, Page, Selection};
 use bonsaidb_core::internal::request::query::ViewQuery;
-use bonsaidb_core::internal::request::query::{FieldKeys, Query, Scopes, Yields};
+use bonsaidb_core::internal::request::query::{FieldKeys, Query, Yields};
 use bonsaidb_core::internal::request::{Request, Response};
 use bonsaidb_core::permissions::bonsai::DocumentAction;
 use bonsaidb_core::schema::CollectionName;
@@ -20,8 +21,8 @@ use bonsaidb_store::Snapshot;
 use super::{Access, Policy};
 use crate::changes::Topic;
 use crate::limits::{Budget, PageCapacity};
-use crate::query::scope::{Reach, confine, unknown_scope};
-use crate::rules::{Actor, Rights, confine_view_query};
+use crate::query::scope::{Reach, all_of, confine, unknown_scope};
+use crate::rules::{Actor, Rights, State, confine_view_query};
 use crate::{Cursor, Error, Result};
 
 pub(super) struct Restricted<'a> {
@@ -96,6 +97,7 @@ impl<'a> Restricted<'a> {
                 (collection, rules),
                 &rules.read,
                 (id, &document.contents),
+                State::Stored,
             )?
         {
             return Ok(None);
@@ -205,9 +207,9 @@ impl<'a> Restricted<'a> {
                 &request.collection,
                 &request.filter,
             )?;
-            // A list that names a hidden document has no parent yet.
+            // The parent of a hidden document may be any.
             let filter = named
-                .filter(|ids| !ids.is_empty())
+                .and_then(|ids| ids.into_iter().collect())
                 .map_or(Filter::TRUE, |ids| {
                     FieldKeys::new([Segment::Id], ids).filter()
                 });
@@ -251,48 +253,84 @@ impl<'a> Restricted<'a> {
 
     fn view<T>(&self, query: &ViewQuery, read: &dyn Fn(ViewQuery) -> Result<T>) -> Result<T> {
         let (engine, collection) = (self.access.engine, &query.view.collection);
-        self.find(&Query::new(collection.clone()), None.into(), &|all| {
-            let mut query = query.clone();
-            let Some(scopes) = &all.scopes else {
-                return read(query);
-            };
-            let view = engine.view(&query.view)?;
-            let index = engine
-                .schematic
-                .view_by_name(&view.name)?
-                .index_definition();
-            // Tokens must not depend on the user's scopes, which may change between two pages.
-            query.unconfined = Some(Binding::of_view(&query, &engine.schematic));
-            confine_view_query(&mut query, index, scopes)?;
-            let result = read(query.clone());
-            // The unreadable documents of other scopes do not matter.
-            if let Err(Error::Core(core::Error::IncompleteView(_))) = &result {
-                let (snapshot, mut ids) = (view.caught_up(engine)?, BTreeSet::new());
-                let is_visible = |id: &[u8]| match self.rights.is_hidden(
-                    &snapshot.documents,
-                    collection,
-                    &id.try_into()?,
-                ) {
-                    Err(error) if error.is_damaged_data() => Err(unknown_scope(collection)),
-                    is_hidden => Ok(!is_hidden?),
-                };
-                view.list_unindexed(engine, &snapshot, &is_visible, &mut ids)?;
-                if ids.is_empty() {
-                    query.skip_unreadable = true;
+        self.find_stable(
+            Actor::READ_ATTEMPTS_MAX,
+            &Query::new(collection.clone()),
+            None.into(),
+            &|all| {
+                let mut query = query.clone();
+                let Some(scopes) = &all.scopes else {
                     return read(query);
+                };
+                let view = engine.view(&query.view)?;
+                let index = engine
+                    .schematic
+                    .view_by_name(&view.name)?
+                    .index_definition();
+                // Tokens must not depend on the user's scopes, which may change between two pages.
+                query.unconfined = Some(Binding::of_view(&query, &engine.schematic));
+                confine_view_query(&mut query, index, scopes)?;
+                let result = read(query.clone());
+                // The unreadable documents of other scopes do not matter.
+                if let Err(Error::Core(core::Error::IncompleteView(_))) = &result {
+                    let (snapshot, mut ids) = (view.caught_up(engine)?, BTreeSet::new());
+                    let is_visible = |id: &[u8]| match self.rights.is_hidden(
+                        &snapshot.documents,
+                        collection,
+                        &id.try_into()?,
+                    ) {
+                        Err(error) if error.is_damaged_data() => Err(unknown_scope(collection)),
+                        is_hidden => Ok(!is_hidden?),
+                    };
+                    view.list_unindexed(engine, &snapshot, &is_visible, &mut ids)?;
+                    if ids.is_empty() {
+                        query.skip_unreadable = true;
+                        return read(query);
+                    }
                 }
-            }
-            result
-        })
+                result
+            },
+        )?
+        .ok_or_else(|| Actor::unstable_memberships().into())
     }
 
-    /// Runs a read with the scopes that the user has both before and after it takes its snapshot.
+    /// Runs a query with the user's scopes. If they change meanwhile, as others publish and hide parents, it reads their snapshot.
     fn find<T>(
         &self,
         query: &Query,
         yields: Yields<'_>,
         read: &dyn Fn(Query) -> Result<T>,
     ) -> Result<T> {
+        // A search has the snapshot of its index.
+        let attempts = if query.search.is_some() {
+            Actor::READ_ATTEMPTS_MAX
+        } else {
+            1
+        };
+        match self.find_stable(attempts, query, yields, read)? {
+            Some(result) => return Ok(result),
+            None if query.search.is_some() => return Err(Actor::unstable_memberships().into()),
+            None => {}
+        }
+        let (mut query, snapshot) = (query.clone(), self.access.engine.store.snapshot()?);
+        confine(&mut query, yields, &|reach| {
+            let mut scopes = self.rights.scopes(&snapshot, reach)?;
+            if let Some(scopes) = &mut scopes {
+                scopes.snapshot.0 = Some(Arc::new(snapshot.clone()));
+            }
+            Ok(scopes)
+        })?;
+        read(query).map_err(|error| self.rights.redact(&snapshot, error))
+    }
+
+    /// Runs a read with the scopes that the user has both before and after it takes its snapshot, if an attempt finds such.
+    fn find_stable<T>(
+        &self,
+        attempts: usize,
+        query: &Query,
+        yields: Yields<'_>,
+        read: &dyn Fn(Query) -> Result<T>,
+    ) -> Result<Option<T>> {
         let store = &self.access.engine.store;
         let confined = |snapshot: &Snapshot| {
             let mut query = query.clone();
@@ -301,36 +339,27 @@ impl<'a> Restricted<'a> {
             })
             .map(|()| query)
         };
-        let scopes_of = |query: &Query| {
-            let joined = query.joined_scopes.iter().map(|(_, scopes)| scopes);
-            query
-                .scopes
-                .iter()
-                .chain(joined)
-                .cloned()
-                .collect::<Vec<_>>()
-        };
-        for attempt in 0..Actor::READ_ATTEMPTS_MAX {
+        for attempt in 0..attempts {
             let before = store.snapshot()?;
             let (query, sequence) = (confined(&before)?, before.sequence());
             drop(before);
-            let (scopes, result) = (scopes_of(&query), read(query));
+            let (scopes, result) = (all_of(&query).cloned().collect::<Vec<_>>(), read(query));
             let after = store.snapshot()?;
-            // Other users publish parents all the time, so a later attempt need not have the newest.
-            let holds = |now: Vec<Box<Scopes>>| {
-                now == scopes
-                    || (attempt > 1
-                        && scopes
-                            .iter()
-                            .zip(&now)
-                            .all(|(then, now)| then.are_within(now)))
+            // A later attempt need not have the parents that were published meanwhile.
+            let holds = |now: &Query| {
+                scopes
+                    .iter()
+                    .zip(all_of(now))
+                    .all(|(then, now)| then == now || (attempt > 1 && then.are_within(now)))
             };
-            if after.sequence() == sequence || holds(scopes_of(&confined(&after)?)) {
-                return result.map_err(|error| self.rights.redact(&after, error));
+            if after.sequence() == sequence || holds(&confined(&after)?) {
+                return result
+                    .map(Some)
+                    .map_err(|error| self.rights.redact(&after, error));
             }
             self.rights.reset();
         }
-        Err(Actor::unstable_memberships().into())
+        Ok(None)
     }
 }
 

@@ -137,19 +137,21 @@ impl<'t> IdempotentWrite<'t> {
     }
 
     /// Adds the outcome to the transaction.
+    /// Returns the size of the outcome.
     pub fn record(
         &self,
         plan: &mut Plan<'_>,
         results: &[OperationResult],
         outputs: &[Output],
-    ) -> Result<()> {
+    ) -> Result<usize> {
         if self.write.view_deletion.is_some() {
             self.record_count(plan, results.len() as u64);
-            return Ok(());
+            return Ok(0);
         }
         if is_of_request(self.token, self.write) {
-            self.put(plan, self.checksum, &serialization::to_vec(&results)?);
-            return Ok(());
+            let outcome = serialization::to_vec(&results)?;
+            self.put(plan, self.checksum, &outcome);
+            return Ok(outcome.len());
         }
         let mut outcome = encode(&self.write.operations, results)?;
         if self.is_rewritten {
@@ -164,7 +166,7 @@ impl<'t> IdempotentWrite<'t> {
             outcome.extend(serialization::to_vec(&outputs)?);
         }
         self.put(plan, self.checksum, &outcome);
-        Ok(())
+        Ok(outcome.len())
     }
 
     /// Adds the outcome of a view deletion to the transaction.

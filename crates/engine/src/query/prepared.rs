@@ -63,6 +63,10 @@ impl Prepared {
         yields: Yields<'_>,
     ) -> Result<Self> {
         query.refuse_search()?;
+        #[cfg(feature = "access")]
+        if let Some(held) = super::scope::held_snapshot(&query) {
+            return Self::joined_at(context, views, &Pinned::new(held), (query, yields), None);
+        }
         if (&query, &yields).has_joins() {
             return Self::joined(context, views, query, yields);
         }

@@ -113,6 +113,22 @@ pub(crate) fn confine(
     Ok(())
 }
 
+/// Returns the scopes of a query, and of its joins.
+#[cfg(feature = "access")]
+pub(crate) fn all_of(query: &Query) -> impl Iterator<Item = &Scopes> {
+    query
+        .scopes
+        .as_deref()
+        .into_iter()
+        .chain(query.joined_scopes.iter().map(|(_, scopes)| &**scopes))
+}
+
+/// Returns the snapshot that the scopes bind a query to.
+#[cfg(feature = "access")]
+pub(super) fn held_snapshot(query: &Query) -> Option<Snapshot> {
+    all_of(query).find_map(|scopes| scopes.snapshot.0.as_ref()?.downcast_ref().cloned())
+}
+
 /// Binds a filter, behind the condition of its scopes. That is a test of one field, or else a disjunction of the branches that may
 /// have matches, each narrowed by the filter.
 pub(super) fn bind(

@@ -15,14 +15,23 @@ use crate::Result;
 use crate::query::scope::unknown_scope;
 use crate::views::Expired;
 
+/// The side of a write that a document is on.
+#[derive(Clone, Copy, PartialEq)]
+pub enum State {
+    Stored,
+    New,
+}
+
 impl<'a> Rights<'a> {
-    /// Whether one of these grants of a collection holds for a document, given by its id and contents.
+    /// Whether one of these grants of a collection holds for a document, given by its id and contents. Only a member may leave
+    /// contents that are [new](State::New) in a scope.
     pub fn allows(
         &self,
         reader: &dyn Read,
         (collection, rules): (&CollectionName, &Rules),
         grants: &[Grant],
         document: (&[u8], &[u8]),
+        state: State,
     ) -> Result<bool> {
         if self.is_open(rules, grants) {
             return Ok(true);
@@ -34,7 +43,7 @@ impl<'a> Rights<'a> {
                 self.key(collection, column, document)
             })
         };
-        let is_granted = self.decide(reader, (collection, rules), grants, &key)?;
+        let is_granted = self.decide(reader, (collection, rules), grants, &key, state)?;
         // The conversion from another version may change the fields, so they decide only whose request fails.
         if is_granted
             && is_salvaged.get()
@@ -103,6 +112,7 @@ impl<'a> Rights<'a> {
         (collection, rules): (&CollectionName, &Rules),
         grants: &[Grant],
         key: &impl Fn(&Column) -> Option<Vec<u8>>,
+        state: State,
     ) -> Result<bool> {
         let holds = |grant: &Grant| {
             grant
@@ -125,7 +135,9 @@ impl<'a> Rights<'a> {
                 _ => false,
             })
         };
-        if any(&|group| self.is_always_in(group)) || (rules.members.is_none() && is_named()) {
+        let needs_membership =
+            rules.requires_membership() || (rules.members.is_some() && state == State::New);
+        if any(&|group| self.is_always_in(group)) || (!needs_membership && is_named()) {
             return Ok(true);
         }
         let Some(field) = rules.anchor() else {
@@ -153,6 +165,7 @@ impl<'a> Rights<'a> {
                         (name, theirs),
                         &theirs.update,
                         (&anchor, &parent.contents),
+                        State::New,
                     )
                 }
                 parent => {

@@ -19,6 +19,7 @@ mod scopes;
 mod view_keys;
 
 pub use actor::Actor;
+pub(crate) use grants::State;
 pub(crate) use memberships::MEMBERSHIPS_MAX;
 pub(crate) use memberships::MembershipView;
 pub use memberships::{Membership, MembershipIndex};

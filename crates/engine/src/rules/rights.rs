@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::internal::catalog::rules::{Group, Rules};
+use bonsaidb_core::internal::catalog::rules::{Group, Rules, partitions};
 use bonsaidb_core::internal::expr::evaluate::Column;
 use bonsaidb_core::internal::expr::syntax::Segment;
 
@@ -40,22 +40,23 @@ impl RuleIndexes {
         let (mut listing, open) = (Views::new(), |name| {
             MembershipView::of(name, schematic, views)
         });
-        let all = schematic
-            .collections()
-            .filter_map(|name| schematic.rules(name));
-        for own in all.filter(|rules| !rules.is_read_by_scope()) {
-            let parent = own.parent().and_then(|(_, name)| schematic.rules(name));
-            for rules in parent.into_iter().chain([own]) {
-                let names = rules
+        for name in schematic.collections() {
+            let parent = schematic
+                .rules(name)
+                .and_then(|own| schematic.rules(own.parent()?.1));
+            let of_parent = parent.into_iter().flat_map(|rules| {
+                rules
                     .read
                     .iter()
                     .map(|grant| &grant.index)
-                    .chain(rules.anchor().map(|field| &field.index));
-                listing.extend(
-                    names
-                        .flatten()
-                        .filter_map(|name| Some((name.clone(), Arc::clone(views.get(name)?)))),
-                );
+                    .chain(rules.anchor().map(|field| &field.index))
+            });
+            for name in of_parent
+                .flatten()
+                .cloned()
+                .chain([partitions::readers_index(name)])
+            {
+                listing.extend(views.get(&name).map(|view| (name, Arc::clone(view))));
             }
         }
         Self {
@@ -87,6 +88,8 @@ pub struct Rights<'a> {
     held: RefCell<Held>,
     /// Whether one membership may stand for all in its scope. It may not if the request could remove another, and need it later.
     pub uses_hints: bool,
+    /// Whether queries also read uncommitted documents, whose parents their ids do not tell.
+    pub has_own_writes: bool,
 }
 
 impl<'a> Rights<'a> {
@@ -97,6 +100,7 @@ impl<'a> Rights<'a> {
             actor,
             held: RefCell::default(),
             uses_hints: true,
+            has_own_writes: false,
         }
     }
 
@@ -186,7 +190,7 @@ impl<'a> Rights<'a> {
                 rules
                     .read
                     .iter()
-                    .any(|grant| one.is_in(&grant.group) || grant.user().is_some())
+                    .any(|grant| one.is_in(&grant.group) && grant.when.is_empty())
             };
             if rules.members.as_ref() == Some(collection)
                 && !self.has_membership(reader, collection, scope.clone(), &reads)?
@@ -209,6 +213,7 @@ impl<'a> Rights<'a> {
                 (collection, rules),
                 &rules.read,
                 (&document.header.id, &document.contents),
+                super::State::Stored,
             )
         })
     }

@@ -24,7 +24,7 @@ use crate::{Error, Result, user_code};
 pub(super) const LISTED_MAX: usize = 10_000;
 
 /// The ids of listed documents. With more than [`LISTED_MAX`], they are incomplete.
-pub(super) type Listed = BTreeSet<Vec<u8>>;
+type Listed = BTreeSet<Vec<u8>>;
 
 /// Branches, each with its grant.
 pub(super) type Granted<'a> = Vec<(&'a Grant, Branch)>;
@@ -67,13 +67,14 @@ impl<'a> Rights<'a> {
         Ok(Some(Box::new(scopes)))
     }
 
-    /// Returns the ids of the parents that the matches of a filter can have, if it names them or the matches. Some may be hidden.
+    /// Returns the ids of the parents that the matches of a filter can have, if it names them or the matches. Some may be hidden. A hidden
+    /// match has `None`.
     pub fn named_parents(
         &self,
         reader: &dyn Read,
         name: &CollectionName,
         filter: &Filter,
-    ) -> Result<Option<Vec<Vec<u8>>>> {
+    ) -> Result<Option<Vec<Option<Vec<u8>>>>> {
         let Some((column, _)) = self.rules(name).and_then(Rules::parent) else {
             return Ok(None);
         };
@@ -83,18 +84,17 @@ impl<'a> Rights<'a> {
             return Ok(Some(
                 keys.iter()
                     .filter_map(|key| column.bare_key(key))
-                    .map(<[u8]>::to_vec)
+                    .map(|id| Some(id.to_vec()))
                     .collect(),
             ));
         }
         let parent = |id: &Vec<u8>| {
             let found = self.visible(reader, name, id);
-            found
-                .map(|found| self.scope_of(name, (id, &found?.contents)))
-                .transpose()
+            found.map(|found| self.scope_of(name, (id, &found?.contents)))
         };
         named(&[Segment::Id])
-            .map(|ids| ids.into_iter().filter_map(parent).collect())
+            .filter(|_| !self.has_own_writes)
+            .map(|ids| ids.into_iter().map(parent).collect())
             .transpose()
     }
 
@@ -115,14 +115,8 @@ impl<'a> Rights<'a> {
                         column.path(),
                         vec![column.key_of_id(&user.to_be_bytes())],
                     ));
-                    if let Some(scope) = scope.as_ref().filter(|_| rules.members.is_some()) {
-                        let mut test = self.scope_keys(reader, rules, &scope.column, &|_| true)?;
-                        if scope.column.is_optional() {
-                            // The key of `None`, which is the least.
-                            test.keys
-                                .insert(0, vec![0; scope.column.key_length().unwrap_or(1)]);
-                        }
-                        branch.push(test);
+                    if let Some(scope) = scope.as_ref().filter(|_| rules.requires_membership()) {
+                        branch.push(self.scope_keys(reader, rules, &scope.column, &|_| true)?);
                     }
                 }
                 _ => continue,
@@ -175,7 +169,12 @@ impl<'a> Rights<'a> {
         };
         let mut ids = Listed::new();
         if let Some(named) = self.named_parents(reader, name, filter)? {
-            self.list_named(reader, parent, named.into_iter().map(Ok), &mut ids)?;
+            self.list_named(
+                reader,
+                parent,
+                named.into_iter().flatten().map(Ok),
+                &mut ids,
+            )?;
         } else {
             let own = Scopes::any(granted.iter().map(|(_, branch)| branch.clone()).collect());
             if self
@@ -184,7 +183,19 @@ impl<'a> Rights<'a> {
             {
                 return Ok(());
             }
-            self.list_visible(reader, parent, &mut ids)?;
+            let on_parent =
+                filter
+                    .conjuncts()
+                    .iter()
+                    .filter_map(|one| match one.as_condition_on_target()? {
+                        ([field @ .., Segment::Target(target)], condition)
+                            if field == column.path() && **target == *parent =>
+                        {
+                            Some(condition)
+                        }
+                        _ => None,
+                    });
+            self.list_visible(reader, parent, &Filter::And(on_parent.collect()), &mut ids)?;
         }
         if ids.len() > LISTED_MAX {
             let field = DisplayPath(column.path());
@@ -210,10 +221,12 @@ impl<'a> Rights<'a> {
         Ok(())
     }
 
+    /// Lists the visible matches of a filter, and perhaps other visible documents.
     fn list_visible(
         &self,
         reader: &dyn Read,
         name: &CollectionName,
+        filter: &Filter,
         ids: &mut Listed,
     ) -> Result<()> {
         let Some(rules) = self.read_rules(name) else {
@@ -225,14 +238,27 @@ impl<'a> Rights<'a> {
             );
         };
         let mut granted = self.own_branches(reader, rules)?;
-        self.add_parents(reader, (name, rules), &Filter::TRUE, &mut granted)?;
+        self.add_parents(reader, (name, rules), filter, &mut granted)?;
+        let filter = self.bind(name, filter)?;
+        for (_, branch) in &mut granted {
+            for test in branch {
+                if let Some(named) = points_of(&filter, &test.path) {
+                    test.keys.retain(|key| named.binary_search(&key).is_ok());
+                }
+            }
+        }
+        for (grant, branch) in &granted {
+            if filter.implies(&self.bind(name, &Scopes::any(vec![branch.clone()]).filter())?) {
+                return self.list_branch(reader, (name, rules), grant, branch, ids);
+            }
+        }
         granted.iter().try_for_each(|(grant, branch)| {
             self.list_branch(reader, (name, rules), grant, branch, ids)
         })
     }
 
     /// Lists the documents of a branch, and perhaps other visible ones.
-    pub(super) fn list_branch(
+    fn list_branch(
         &self,
         reader: &dyn Read,
         (name, rules): (&CollectionName, &Rules),

@@ -20,6 +20,7 @@ const WRITE_BYTES: u64 = 256 << 10;
 /// The writes of one user that can be planned at once. Those that leave room for this many others need not conflict.
 const CONCURRENT_WRITES: u64 = 256;
 const MINUTE: Duration = Duration::from_secs(60);
+const OUTCOME_KIB_PER_MINUTE_MIN: u32 = 6_000;
 
 /// The charges of one collection in one attempt.
 #[derive(Default)]
@@ -191,6 +192,14 @@ fn exceeded(limit: QuotaExceeded) -> Error {
 pub(super) struct Rates(Latch<foldhash::HashMap<u64, Instant>>);
 
 impl Rates {
+    /// Counts the stored result of an idempotent write, in KiB. By default, those of one user are about 100 MiB before they expire.
+    pub fn admit_outcome(&self, quota: &Quota, bytes: usize) -> Result<()> {
+        let mut quota = *quota;
+        let rate = &mut quota.limits.writes_per_minute;
+        *rate = rate.saturating_mul(5).max(OUTCOME_KIB_PER_MINUTE_MIN);
+        self.admit(&quota, 1 + (bytes as u64 >> 10), Instant::now())
+    }
+
     /// Counts writes, unless the bucket is empty. A large transaction leaves a debt.
     fn admit(&self, quota: &Quota, writes: u64, now: Instant) -> Result<()> {
         let interval = MINUTE / quota.limits.writes_per_minute.max(1);

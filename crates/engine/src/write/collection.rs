@@ -15,7 +15,6 @@ use bonsaidb_core::internal::error::display;
 use bonsaidb_core::internal::expr::evaluate::ChangedFields;
 use bonsaidb_core::internal::request::write::reads::Before;
 use bonsaidb_core::internal::value::types::DocumentType;
-use bonsaidb_core::schema::Qualified;
 use bonsaidb_core::transaction::{Command, OperationResult};
 use bonsaidb_pot::Dictionary;
 use bonsaidb_store::{Plan, Read, Snapshot};
@@ -23,14 +22,13 @@ use bonsaidb_store::{Plan, Read, Snapshot};
 use super::Writer;
 use super::charges::{Charges, Payer};
 use super::constraints::{Constraints, Deferred};
-use crate::changes::history;
-use crate::changeset::{Changeset, key_of};
+use crate::changeset::Changeset;
 use crate::context::Context;
 use crate::documents::IdAssigner;
 use crate::documents::change_log::{ChangeList, LoggedChange};
 use crate::documents::{Collection, expiry_default, overflow, packed};
 use crate::views::{DocumentWrite, EagerUpdates, ViewIndex};
-use crate::{Error, Result, usage};
+use crate::{Error, Result};
 
 /// The part of a transaction that is on one collection.
 pub(super) struct CollectionPlanner<'a> {
@@ -116,13 +114,6 @@ impl<'a> CollectionPlanner<'a> {
         if let Some(before_images) = &mut self.before_images {
             before_images.clear();
         }
-    }
-
-    /// Returns the encoded before-images.
-    pub fn before_images(&self) -> &[u8] {
-        self.before_images
-            .as_ref()
-            .map_or(&[], |before_images| &before_images.bytes)
     }
 
     /// Plans the unique views, id counters and change log, after the last operation.
@@ -530,36 +521,6 @@ impl<'a> CollectionPlanner<'a> {
             _ => return Ok(()),
         };
         self.collection.types.hold(plan, writer)
-    }
-
-    /// Records the before-image of a document, if history is enabled.
-    fn record_before_image(
-        &mut self,
-        plan: &Plan<'_>,
-        id: &DocumentId,
-        stored: Option<&[u8]>,
-    ) -> Result<()> {
-        let Some(before_images) = &mut self.before_images else {
-            return Ok(());
-        };
-        let packing = &self.collection.packing;
-        let document = stored.map(|stored| packed::document(plan, packing, stored, id.clone()));
-        let contents = document
-            .map(|found| {
-                let mut contents = found?.contents.into_vec();
-                usage::prepend_payer(stored.and_then(packed::payer), &mut contents);
-                Ok(contents)
-            })
-            .transpose();
-        let key = key_of(&self.collection.name.encoded(), id);
-        history::record(before_images, &key, contents)
-    }
-
-    /// Records that a key of another container was there, if history is enabled.
-    pub fn record_in_history(&mut self, key: &[u8]) {
-        if let Some(before_images) = &mut self.before_images {
-            before_images.push(key, Some(&[]));
-        }
     }
 
     /// Adds the document to the change log.

@@ -4,6 +4,7 @@
 //! token is idempotent: a retry gets the recorded result of the first attempt. [`steps`] has the order of the planning, and access
 //! rules enter it through a [`Hook`].
 
+mod before_images;
 mod blind;
 mod charges;
 mod closures;
@@ -94,6 +95,7 @@ pub struct Writer {
     /// The indexes of the membership collections.
     rule_indexes: RuleIndexes,
     rates: charges::Rates,
+    outcome_rates: charges::Rates,
     /// The timer that deletes expired documents.
     pub(crate) expiry_alarm: Arc<Alarm>,
 }
@@ -123,6 +125,7 @@ impl Writer {
             key_value,
             views: views.clone(),
             rates: charges::Rates::default(),
+            outcome_rates: charges::Rates::default(),
             first_incarnation: environment::random(),
             eager,
             constraints,

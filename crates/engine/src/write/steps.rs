@@ -29,6 +29,7 @@ struct PreparedWrite<'a, 't> {
     idempotent: Option<&'a mut IdempotentWrite<'t>>,
     /// The number of writes by other leaders before the check of its types.
     foreign_writes: u64,
+    outcome_rates: &'a super::charges::Rates,
 }
 
 /// The output of an attempt that commits.
@@ -76,6 +77,7 @@ impl Writer {
                 submission,
                 steps: planner.prepare(write, wait)?,
                 idempotent: idempotent.as_deref_mut(),
+                outcome_rates: &self.outcome_rates,
                 foreign_writes,
             };
             let may_restart =
@@ -221,7 +223,10 @@ impl PreparedWrite<'_, '_> {
     ) -> Result<()> {
         let idempotent = self.idempotent.as_ref();
         idempotent.map_or(Ok(()), |idempotent| {
-            idempotent.record(plan, documents, keys)
+            let bytes = idempotent.record(plan, documents, keys)?;
+            self.submission.quota.map_or(Ok(()), |quota| {
+                self.outcome_rates.admit_outcome(quota, bytes)
+            })
         })
     }
 }

@@ -146,7 +146,8 @@ impl EndUsers {
         self.save_verified(account).await
     }
 
-    async fn save_verified(&self, account: Account) -> Result<()> {
+    async fn save_verified(&self, mut account: Account) -> Result<()> {
+        account.record.contents.email_issuer = None;
         match account.save(&self.admin).await {
             Err(Error::UniqueKeyViolation { .. }) => Err(Problem::new(
                 409,
@@ -171,7 +172,7 @@ impl EndUsers {
         let record = &mut account.record.contents;
         record.verified_email = record.email().map(str::to_owned);
         // An intruder may have linked one, or have founded the account by it.
-        (record.identities, record.provider_login_at) = (Vec::new(), None);
+        (record.identities, record.provider_login) = (Vec::new(), None);
         (record.claimed_email, record.verification) = (None, None);
         self.save_verified(account).await?;
         Clients(&self.server.storage).forget_failed_logins(user.header.id);

@@ -44,9 +44,12 @@ pub struct EndUser {
     /// The permission to add one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub linking: Option<Link>,
-    /// The time of the last login by one.
+    /// The issuer whose address the account follows, until the user verifies another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub provider_login_at: Option<u64>,
+    pub email_issuer: Option<String>,
+    /// The fingerprint of the last session that a provider has begun, and its time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub provider_login: Option<(u128, u64)>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -160,6 +160,7 @@ impl EndUsers {
             withheld_hash: Some(hash),
             verified_email: new.email.clone().filter(|_| new.identity.is_some()),
             claimed_email: new.email.filter(|_| new.identity.is_none()),
+            email_issuer: new.identity.as_ref().map(|(issuer, _)| issuer.clone()),
             identities: Vec::from_iter(new.identity),
             ..EndUser::default()
         };

@@ -22,6 +22,11 @@ pub async fn show(context: RequestContext<'_>, _: &mut Query) -> Result<Response
     let database = context.database().await?;
     let name = Collection::find(&database, context.param(1))?.name;
     let described = database.schematic().collection(&name)?.document_type();
+    Ok(Response::json(200, &of(&described.contents)?)?)
+}
+
+/// Returns a value of a type with only its required fields.
+pub fn of(contents: &Type) -> Result<Value> {
     let now = SystemTime::now();
     let seconds = now.duration_since(SystemTime::UNIX_EPOCH);
     let seconds = seconds.unwrap_or_default().as_secs();
@@ -31,11 +36,10 @@ pub async fn show(context: RequestContext<'_>, _: &mut Query) -> Result<Response
         clock: text.as_str().and_then(|text| text.get(..19)).unwrap_or(""),
         values_left: VALUES_MAX,
     };
-    let example = match &described.contents {
+    Ok(match contents {
         Type::Opaque | Type::Any => json!({}),
         ty => builder.value(&Node::root(ty), 0),
-    };
-    Ok(Response::json(200, &example)?)
+    })
 }
 
 /// The state of one example. Times are the present one, so that a new document has not expired long ago.

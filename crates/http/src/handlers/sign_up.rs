@@ -157,7 +157,7 @@ pub async fn delete_account(context: RequestContext<'_>, _: &mut Query) -> Resul
     Ok(Response::no_content().with_header("set-cookie", cookie))
 }
 
-/// Returns the id of the calling end user, who has given the password, or has just logged in by a provider.
+/// Returns the id of the calling end user, who has given the password, or whose session a provider has just begun.
 pub async fn confirm(context: &RequestContext<'_>) -> Result<u64> {
     let (end_users, _) = begin(context)?;
     let Confirmation { password } = context.body()?;
@@ -180,14 +180,12 @@ pub async fn confirm(context: &RequestContext<'_>) -> Result<u64> {
             .await
             .map(|_| *id);
     }
-    match end_users
-        .active(*id)
-        .await?
-        .record
-        .contents
-        .provider_login_at
-    {
-        Some(time) if now() < time + RECENT_LOGIN_S => Ok(*id),
+    match end_users.active(*id).await?.record.contents.provider_login {
+        Some((session, time))
+            if logins(context)?.session() == Some(session) && now() < time + RECENT_LOGIN_S =>
+        {
+            Ok(*id)
+        }
         _ => Err(Problem::new(
             403,
             "confirmation-needed",

@@ -191,6 +191,10 @@ impl Logins for Authenticator<'_> {
         }
     }
 
+    fn session(&self) -> Option<u128> {
+        self.session.as_ref()?.record
+    }
+
     fn anonymous(&self) -> &AsyncStorage {
         self.caller.client.anonymous()
     }

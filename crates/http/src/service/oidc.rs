@@ -204,6 +204,9 @@ impl Login<'_> {
                 .account_of(provider, &claims, self.auth.address)
                 .await?;
             let login = self.auth.log_in_end_user(&account).await?;
+            self.end_users
+                .record_login(account, provider, &claims, &login.token)
+                .await?;
             if next.starts_with('/') {
                 redirect(next).with_header("set-cookie", login.cookie)
             } else {

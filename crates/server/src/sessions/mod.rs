@@ -80,7 +80,7 @@ pub type BearerSession = Arc<Bearer>;
 pub struct Bearer {
     pub storage: AsyncStorage,
     /// The key of the [`WebSession`]. A token has none.
-    record: Option<u128>,
+    pub record: Option<u128>,
     /// The commit count before the record was last read, and its expiry: 0 if it is gone.
     confirmed: Mutex<(Option<u64>, u64)>,
     /// The time of the last attempt to extend it, in minutes since the Unix epoch.

@@ -148,6 +148,26 @@ fn an_empty_input_and_a_misspelt_path_get_a_warning() {
 }
 
 #[test]
+fn equal_decimals_are_one_key() {
+    collection!({
+        struct Rates {
+            taxes: std::collections::BTreeMap<rust_decimal::Decimal, u8>,
+        }
+    });
+    let import = |line: &str| from_source::<Rates>(&mut JsonLines::new("", line.as_bytes()));
+    fails(
+        import(r#"{"taxes": {"10": 5, "10.00": 6}}"#),
+        "that key twice",
+    );
+    assert_eq!(
+        import(r#"{"taxes": {"10": 5, "1.0": 6}}"#).unwrap()[0]
+            .taxes
+            .len(),
+        2
+    );
+}
+
+#[test]
 fn keys_of_a_map_do_not_merge() {
     collection!({
         struct Year {

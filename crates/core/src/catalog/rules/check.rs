@@ -64,6 +64,20 @@ fn parent_problem(
 fn scope_problem(schematic: &Schematic, rules: &Rules) -> Option<String> {
     let scope = rules.scope.as_ref()?;
     let (layout, target) = (scope.column.layout()?, scope.target.as_ref());
+    // The derive has given `user(..)` an index with the scope.
+    let indexes = rules
+        .read
+        .iter()
+        .filter(|grant| grant.user().is_some())
+        .filter_map(|grant| {
+            schematic
+                .find_view(grant.index.as_ref()?)?
+                .index_definition()
+                .map(|index| index.columns.len() - grant.when.len())
+        });
+    if scope.column.is_optional() && indexes.max() > Some(1) {
+        return Some("has an optional scope whose type is an alias: write `Option<..>`".to_owned());
+    }
     let Some(members) = &rules.members else {
         let is_group = target
             .and_then(|target| schematic.rules(target))

@@ -46,6 +46,15 @@ impl Rules {
         Some((&field.column, field.target.as_ref()?))
     }
 
+    /// Whether `user(..)` holds only for members. A document whose scope is optional stays its user's, who has only shared it.
+    pub fn requires_membership(&self) -> bool {
+        self.members.is_some()
+            && self
+                .scope
+                .as_ref()
+                .is_some_and(|scope| !scope.column.is_optional())
+    }
+
     /// Whether no field but the scope decides who reads.
     pub fn is_read_by_scope(&self) -> bool {
         self.read.iter().all(|grant| {
@@ -69,18 +78,11 @@ impl Rules {
 
     /// Whether users can refer from these documents only to targets in the same team.
     pub fn confines_references_to(&self, target: &Self) -> bool {
-        let is_fixed = |rules: &Self| {
-            rules.moves.is_empty()
-                && rules
-                    .scope
-                    .as_ref()
-                    .is_some_and(|scope| !scope.column.is_optional())
-        };
+        let is_fixed = |rules: &Self| rules.moves.is_empty() && rules.requires_membership();
         let publishes = |grant: &Grant| {
             !grant.when.is_empty() && matches!(grant.group, Group::Anyone | Group::Users)
         };
-        self.members.is_some()
-            && self.members == target.members
+        self.members == target.members
             && is_fixed(self)
             && is_fixed(target)
             && !target.read.iter().any(publishes)
@@ -164,7 +166,7 @@ pub enum Group {
     Member,
     /// The members whose role has these key bytes.
     Role(Vec<u8>),
-    /// The user whose id is in a column of `u64` or `Option<u64>`. With `members`, only a member, if the document has a scope.
+    /// The user whose id is in a column of `u64` or `Option<u64>`. See [`Rules::requires_membership`].
     User(Column),
     /// Those who may read the parent.
     ParentReaders,
@@ -223,8 +225,11 @@ pub(super) fn partition_searches(schematic: &mut Schematic) -> Result<()> {
                 column.append_fingerprint(&mut inputs)?;
             }
             let hash = Revision::new(&inputs).sha256;
-            search.fingerprint ^= u64::from_le_bytes(std::array::from_fn(|at| hash[at]));
-            search.within = None;
+            let version = u64::from_le_bytes(std::array::from_fn(|at| hash[at]));
+            (search.fingerprint, search.within) = (search.fingerprint ^ version, None);
+            if rules.read.iter().any(|grant| grant.user().is_some()) {
+                partitions::add_readers_index(schematic, &name, rules, version)?;
+            }
         }
     }
     Ok(())

@@ -4,9 +4,16 @@
 //! set of conditions that hold, the scope or the parent, and the users that grants name. It omits what makes no difference: all
 //! public documents share a partition.
 
+use std::sync::Arc;
+
 use super::{Grant, Group, Rules};
+use crate::catalog::Schematic;
+use crate::catalog::implicit_index::ImplicitIndex;
 use crate::expr::evaluate::Column;
+use crate::expr::syntax::Segment;
 use crate::value::append_sort_key;
+use crate::value::key::{KeyDescription, KeyEncoding};
+use crate::value::names::{CollectionName, Name, ViewName};
 
 /// Returns the partition of the document whose fields `key` reads.
 pub fn partition_of<E>(
@@ -28,8 +35,7 @@ pub fn partition_of<E>(
     if let Some(field) = rules.anchor() {
         let anchor = key(&field.column)?;
         append_sort_key(&mut partition, &anchor, false);
-        if rules.members.is_some()
-            && field.column.bare_key(&anchor).is_some()
+        if rules.requires_membership()
             && holding(rules, set).any(|grant| matches!(grant.group, Group::Member))
         {
             return Ok(partition);
@@ -39,6 +45,47 @@ pub fn partition_of<E>(
         append_sort_key(&mut partition, &key(column)?, false);
     }
     Ok(partition)
+}
+
+/// Returns the name of the index that leads from a named user to partitions. Its keys have the user's id, and then the partition without
+/// the document's id.
+pub fn readers_index(collection: &CollectionName) -> ViewName {
+    ViewName {
+        collection: collection.clone(),
+        name: Name::new("_readers"),
+    }
+}
+
+pub(super) fn add_readers_index(
+    schematic: &mut Schematic,
+    collection: &CollectionName,
+    rules: Rules,
+    version: u64,
+) -> crate::Result<()> {
+    let source = Arc::clone(&schematic.collection(collection)?.source);
+    let keys = move |contents: &[u8]| {
+        let key = |column: &Column| match column.path() {
+            [Segment::Id] => Ok(Vec::new()),
+            _ => source.field_key(column, contents),
+        };
+        let (partition, mut keys) = (partition_of(&rules, key)?, Vec::new());
+        for column in holding(&rules, partition[0]).filter_map(Grant::user) {
+            keys.extend(
+                column
+                    .bare_key(&key(column)?)
+                    .map(|user| [user, &partition].concat()),
+            );
+        }
+        Ok(keys)
+    };
+    schematic.add_untyped_view(Box::new(ImplicitIndex {
+        name: readers_index(collection),
+        version,
+        key: KeyDescription::for_key::<Vec<u8>>(),
+        layout: <Vec<u8> as KeyEncoding>::layout(),
+        keys: Box::new(keys),
+        definition: None,
+    }))
 }
 
 /// Returns the grants of `read` that have conditions.

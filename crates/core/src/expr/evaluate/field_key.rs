@@ -65,9 +65,18 @@ impl Evaluator {
             Predicate::Or(all) => return junction(all, true),
             _ => return None,
         };
-        Some(ranges::contains(
-            &test.ranges,
-            &self.salvage_key(&test.column, contents)?,
-        ))
+        if let Some(key) = self.salvage_key(&test.column, contents) {
+            return Some(ranges::contains(&test.ranges, &key));
+        }
+        // The variant of another release is none of ours.
+        let (name, _) = self.source.plain_field(&test.column)?;
+        let document =
+            Value::with_variants((self.source.split_version)(contents).1, &mut |_| {}).ok()?;
+        dynamic::child(&document, &name.into())?;
+        matches!(
+            test.column.layout()?,
+            crate::value::key::KeyLayout::Enum { .. }
+        )
+        .then_some(false)
     }
 }

@@ -1,5 +1,8 @@
 //! [`Scopes`]: the documents of a collection that access rules let one request read.
 
+use std::any::Any;
+use std::sync::Arc;
+
 use crate::expr::syntax::{Filter, Literal, Path, Test};
 use crate::value::names::CollectionName;
 
@@ -19,7 +22,23 @@ pub struct Scopes {
     pub partitions: Option<Vec<Vec<u8>>>,
     /// Set in a join that tests the parent of each lookup, instead of listing all visible ones.
     pub parent: Option<ParentLookup>,
+    pub snapshot: HeldSnapshot,
 }
+
+/// The engine's snapshot in which some scopes hold, if their query must read it. Comparisons ignore it.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct HeldSnapshot(pub Option<Arc<dyn Any + Send + Sync>>);
+
+impl PartialEq for HeldSnapshot {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for HeldSnapshot {}
+impl std::panic::RefUnwindSafe for HeldSnapshot {}
+impl std::panic::UnwindSafe for HeldSnapshot {}
 
 /// The test whether a field has one of some keys.
 #[doc(hidden)]
@@ -49,6 +68,7 @@ impl Scopes {
             branches,
             partitions: None,
             parent: None,
+            snapshot: HeldSnapshot(None),
         }
     }
 

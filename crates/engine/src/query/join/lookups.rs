@@ -43,7 +43,7 @@ impl Joins {
         let Ok(id) = DocumentId::try_from(id) else {
             return Ok(());
         };
-        match self.visit_visible(context.collection(name)?, &id, visit) {
+        match self.visit_visible(context.collection(name)?, &id, self.deltas.as_ref(), visit) {
             Err(Error::Core(error)) => Err(error
                 .context(|| display::Document(name, &id).to_string())
                 .into()),
@@ -52,10 +52,12 @@ impl Joins {
         }
     }
 
+    /// Reads the snapshot, with the uncommitted writes of `deltas` on top.
     pub(super) fn visit_visible(
         &self,
         collection: &Collection,
         id: &[u8],
+        deltas: Option<&super::Deltas>,
         visit: Visitor<'_>,
     ) -> Result<()> {
         let (side, snapshot) = (self.side(&collection.name)?, &self.pinned.documents);
@@ -85,10 +87,7 @@ impl Joins {
                 Ok(())
             }
         };
-        let written = self
-            .deltas
-            .as_ref()
-            .and_then(|all| lock(all).get(&collection.name)?.last(id).cloned());
+        let written = deltas.and_then(|all| lock(all).get(&collection.name)?.last(id).cloned());
         match written {
             Some(Some(document)) => admit(
                 Stored::Overlay(&document),

@@ -82,22 +82,26 @@ impl Parent {
         Ok(())
     }
 
+    /// No rule has checked the writes of a closure yet, so they can only hide a parent.
     fn is_visible(&self, joins: &Joins, id: &[u8]) -> Result<bool> {
-        let (context, mut is_found) = (
+        let context = joins
+            .context
+            .upgrade()
+            .ok_or(Error::InternalCommunication)?;
+        let find = |deltas| {
+            let mut is_found = false;
             joins
-                .context
-                .upgrade()
-                .ok_or(Error::InternalCommunication)?,
-            false,
-        );
-        joins.visit_visible(
-            context.collection(&self.lookup.collection)?,
-            id,
-            &mut |_, _| {
-                is_found = true;
-                Ok(())
-            },
-        )?;
-        Ok(is_found)
+                .visit_visible(
+                    context.collection(&self.lookup.collection)?,
+                    id,
+                    deltas,
+                    &mut |_, _| {
+                        is_found = true;
+                        Ok(())
+                    },
+                )
+                .map(|()| is_found)
+        };
+        Ok(find(None)? && (joins.deltas.is_none() || find(joins.deltas.as_ref())?))
     }
 }

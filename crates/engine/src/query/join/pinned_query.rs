@@ -48,7 +48,15 @@ impl PinnedQuery {
         &mut self,
         scopes: &dyn Fn(Reach<'_>) -> Result<Option<Box<Scopes>>>,
     ) -> Result<()> {
-        confine(&mut self.query, self.output.yields(), scopes)
+        confine(&mut self.query, self.output.yields(), scopes)?;
+        let parents = self
+            .query
+            .joined_scopes
+            .iter()
+            .filter_map(|(_, scopes)| scopes.parent.as_ref());
+        self.collections
+            .extend(parents.map(|parent| parent.collection.clone()));
+        Ok(())
     }
 
     /// Returns a snapshot on which it can run within a commit.

@@ -109,7 +109,7 @@ impl Prepared {
         )
     }
 
-    pub(super) fn joined_at(
+    pub(in crate::query) fn joined_at(
         context: &Arc<Context>,
         views: &Views,
         pinned: &Pinned,

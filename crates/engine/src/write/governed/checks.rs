@@ -14,7 +14,7 @@ use bonsaidb_core::transaction::Operation;
 use bonsaidb_store::Plan;
 
 use super::host::Host;
-use crate::rules::{Actor, MEMBERSHIPS_MAX, Rights};
+use crate::rules::{Actor, MEMBERSHIPS_MAX, Rights, State};
 use crate::views::ViewIndex;
 use crate::write::Writer;
 use crate::write::constraints::Link;
@@ -63,6 +63,7 @@ impl<'a> Checks<'a> {
                 collection,
                 (&rules.update, DocumentAction::Update),
                 (id, old),
+                State::Stored,
             )?;
         }
         let validator = schematic
@@ -91,12 +92,13 @@ impl<'a> Checks<'a> {
                     "cannot be changed",
                 ));
             }
-            for document in [(&id[..], old), new] {
+            for (document, state) in [((&id[..], old), State::Stored), (new, State::New)] {
                 self.require(
                     plan,
                     collection,
                     (&rules.moves, DocumentAction::Update),
                     document,
+                    state,
                 )?;
             }
         }
@@ -106,6 +108,7 @@ impl<'a> Checks<'a> {
                 collection,
                 (&rules.update, DocumentAction::Update),
                 new,
+                State::New,
             )?,
             None if self.rights.actor.creates_profile => {}
             None => self.require(
@@ -113,6 +116,7 @@ impl<'a> Checks<'a> {
                 collection,
                 (&rules.create, DocumentAction::Insert),
                 new,
+                State::New,
             )?,
         }
         self.check_membership_limit(plan, collection, new)?;
@@ -132,6 +136,7 @@ impl<'a> Checks<'a> {
                 collection,
                 (&rules.delete, DocumentAction::Delete),
                 (&header.id, contents),
+                State::Stored,
             )?;
         }
         if self.rights.rules(collection).is_some() {
@@ -210,6 +215,7 @@ impl<'a> Checks<'a> {
         collection: &CollectionName,
         (grants, action): (&[Grant], DocumentAction),
         document: (&[u8], &[u8]),
+        state: State,
     ) -> Result<()> {
         // A concurrent change of an ancestor may hide the document.
         let mut next = self.rights.parent_of(collection, document);
@@ -219,7 +225,7 @@ impl<'a> Checks<'a> {
         }
         let is_allowed = self.rights.rules(collection).map_or(Ok(true), |rules| {
             self.rights
-                .allows(plan, (collection, rules), grants, document)
+                .allows(plan, (collection, rules), grants, document, state)
         })?;
         is_allowed
             .then_some(())

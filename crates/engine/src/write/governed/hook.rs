@@ -20,7 +20,9 @@ use crate::{Error, Result};
 impl Checks<'_> {
     /// Returns the rights for the reads of a closure. They remember no membership, so each decision is on the state of its plan.
     fn current_rights(&self) -> Rights<'_> {
-        self.writer.rights_of(self.rights.actor)
+        let mut rights = self.writer.rights_of(self.rights.actor);
+        rights.has_own_writes = true;
+        rights
     }
 }
 

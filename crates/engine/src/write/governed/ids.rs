@@ -16,6 +16,8 @@ use crate::{Result, user_code};
 
 /// The bound of a chosen integer id. It raises the counter of all scopes, whose ids must stay exact in JavaScript.
 const CHOSEN_ID_END: u128 = 1 << 52;
+/// The longest id of a parent. The queries of other users hold thousands of them.
+const PARENT_ID_BYTES_MAX: usize = 256;
 
 impl Checks<'_> {
     /// Checks an id that the session has chosen.
@@ -32,6 +34,19 @@ impl Checks<'_> {
                 name,
                 "$id",
                 "is not the canonical encoding of its key",
+            ));
+        }
+        let is_child = |other| {
+            self.rights
+                .rules(other)
+                .and_then(Rules::parent)
+                .is_some_and(|(_, parent)| parent == name)
+        };
+        if id.len() > PARENT_ID_BYTES_MAX && schematic.collections().any(is_child) {
+            return Err(refused(
+                name,
+                "$id",
+                format!("may have at most {PARENT_ID_BYTES_MAX} bytes"),
             ));
         }
         let is_id_scope = rules

@@ -15,6 +15,8 @@ use std::time::Duration;
 use bonsaidb_core::Error;
 use bonsaidb_core::schema::SerializedView;
 use bonsaidb_server::internal::{fingerprint, lock};
+use unicode_normalization::UnicodeNormalization;
+use unicode_normalization::char::is_combining_mark;
 
 pub use self::issuer::{Issuer, Secrets};
 pub use self::provider::{Claims, Provider};
@@ -97,13 +99,46 @@ impl EndUsers {
             Some(known) => known.source.id,
             None => self.sign_up_by(provider, claims, address).await?,
         };
-        let mut account = self.active(id).await?;
-        if !account.record.contents.identities.contains(&identity) {
-            return Err(expired());
+        let account = self.active(id).await?;
+        account
+            .record
+            .contents
+            .identities
+            .contains(&identity)
+            .then_some(account)
+            .ok_or_else(expired)
+    }
+
+    /// Records the new session of that account, and its current address. It fails if the account has changed meanwhile.
+    pub(crate) async fn record_login(
+        &self,
+        mut account: Account,
+        provider: &Provider,
+        claims: &Claims,
+        token: &str,
+    ) -> Result<()> {
+        let (record, email) = (&mut account.record.contents, valid_email(claims));
+        record.provider_login = Some((fingerprint(token), now()));
+        // The next owner of the former address could reset the password.
+        let lower = |email: Option<&str>| email.map(str::to_ascii_lowercase);
+        if record.email_issuer.as_ref() == Some(&provider.issuer)
+            && lower(email.as_deref()) != lower(record.verified_email.as_deref())
+        {
+            let is_free = !self.is_taken(email.as_deref()).await?;
+            (record.verified_email, record.reset) = (email.filter(|_| is_free), None);
         }
-        account.record.contents.provider_login_at = Some(now());
-        account.record.update_async(&self.admin).await?;
-        Ok(account)
+        Ok(account.save(&self.admin).await?)
+    }
+
+    async fn is_taken(&self, email: Option<&str>) -> Result<bool> {
+        let Some(email) = email.map(str::to_ascii_lowercase) else {
+            return Ok(false);
+        };
+        Ok(!ByVerifiedEmail::entries_async(&self.admin)
+            .with_key(&email)
+            .query()
+            .await?
+            .is_empty())
     }
 
     /// Lets the login with these secrets add a link to a user, who has confirmed that.
@@ -117,7 +152,7 @@ impl EndUsers {
         Ok(account.save(&self.admin).await?)
     }
 
-    /// Adds that link, in place of an earlier one to the same provider.
+    /// Adds that link.
     pub(crate) async fn link(
         &self,
         user: u64,
@@ -131,7 +166,16 @@ impl EndUsers {
             .filter(|link| account.is_valid(link, &secrets.verifier))
             .ok_or_else(expired)?;
         let identities = &mut account.record.contents.identities;
-        identities.retain(|(issuer, _)| *issuer != provider.issuer);
+        if identities
+            .iter()
+            .any(|(issuer, _)| *issuer == provider.issuer)
+        {
+            return Err(Problem::new(
+                409,
+                "identity-taken",
+                "this provider is linked already",
+            ));
+        }
         identities.push((provider.issuer.clone(), claims.subject));
         match account.save(&self.admin).await {
             Err(Error::UniqueKeyViolation { .. }) => Err(Problem::new(
@@ -143,7 +187,7 @@ impl EndUsers {
         }
     }
 
-    /// Removes a link, unless the user might then have no way in.
+    /// Removes a link and all sessions, unless the user might then have no way in.
     pub(crate) async fn unlink(
         &self,
         user: u64,
@@ -152,14 +196,19 @@ impl EndUsers {
     ) -> Result<()> {
         let mut account = self.active(user).await?;
         let record = &mut account.record.contents;
+        let position = record
+            .identities
+            .iter()
+            .position(|(issuer, _)| *issuer == provider.issuer);
         record
             .identities
-            .retain(|(issuer, _)| *issuer != provider.issuer);
-        (record.linking, record.provider_login_at) = (None, None);
+            .remove(position.ok_or_else(|| Problem::invalid("this provider is not linked"))?);
+        (record.linking, record.provider_login) = (None, None);
         if record.identities.is_empty() && !knows_password {
             return Err(Error::refused("password", "is needed to remove the last provider").into());
         }
-        Ok(account.save(&self.admin).await?)
+        account.save(&self.admin).await?;
+        self.log_out(user).await
     }
 
     async fn sign_up_by(
@@ -168,17 +217,8 @@ impl EndUsers {
         claims: &Claims,
         address: Option<IpAddr>,
     ) -> Result<u64> {
-        let email = claims
-            .email
-            .clone()
-            .filter(|email| check_email(email).is_ok());
-        if let Some(email) = &email
-            && !ByVerifiedEmail::entries_async(&self.admin)
-                .with_key(&email.to_ascii_lowercase())
-                .query()
-                .await?
-                .is_empty()
-        {
+        let email = valid_email(claims);
+        if self.is_taken(email.as_deref()).await? {
             return Err(Problem::new(
                 409,
                 "email-taken",
@@ -214,6 +254,13 @@ impl EndUsers {
     }
 }
 
+fn valid_email(claims: &Claims) -> Option<String> {
+    claims
+        .email
+        .clone()
+        .filter(|email| check_email(email).is_ok())
+}
+
 pub fn expired() -> Problem {
     Problem::new(
         403,
@@ -229,7 +276,10 @@ fn base_name(claims: &Claims) -> String {
         .flatten()
         .filter(|name| !name.contains('@'));
     let mut plain = given.map(|name| {
-        name.split_whitespace()
+        name.nfkd()
+            .filter(|code| !is_combining_mark(*code))
+            .collect::<String>()
+            .split_whitespace()
             .collect::<Vec<_>>()
             .join("-")
             .to_ascii_lowercase()

@@ -46,8 +46,14 @@ pub async fn get(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
         )),
         #[cfg(feature = "thumbnails")]
         Some(pixels) => {
-            let (media_type, bytes) =
-                super::thumbnail::of(&owner.attached, &file, pixels, &owner.unrestricted).await?;
+            let (media_type, bytes) = super::thumbnail::of(
+                &context,
+                &owner.attached,
+                &file,
+                pixels,
+                &owner.unrestricted,
+            )
+            .await?;
             let description = Description {
                 size: bytes.len() as u64,
                 media_type: media_type.to_owned(),

@@ -35,6 +35,8 @@ pub struct Unrestricted(pub AsyncDatabase);
 
 /// The part of a route's response that logs the client in as the end user with this id, by the cookie: `(LogIn(id), Redirect::to("/"))`.
 /// **The route must have authenticated that user.** An account that is suspended or unverified gives an error instead.
+///
+/// Use it in a `POST`. With a `GET`, a link from another site could log its visitor in as an attacker.
 #[derive(Clone, Copy, Debug)]
 pub struct LogIn(pub u64);
 

@@ -126,6 +126,7 @@ impl Http {
 
         let mut response = site.call(Request::from_parts(head, body.into())).await?;
         if let Some(LogIn(id)) = response.extensions_mut().remove() {
+            origin.refuse_foreign()?;
             let account = self.end_users()?.active(id).await?;
             let cookie = auth?
                 .log_in_end_user(&account)

@@ -126,7 +126,7 @@ async fn thumbnails_are_upright_and_as_private_as_their_documents() {
             .await
             .expect(200)
     };
-    assert_eq!(chunks().await, photo().len().div_ceil(64 << 10) + 1);
+    assert_eq!(chunks().await, photo().len().div_ceil(64 << 10) + 2);
     site.docs(&ada, "DELETE posts?all", Value::Null)
         .await
         .expect(200);

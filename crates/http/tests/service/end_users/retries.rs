@@ -73,3 +73,16 @@ async fn a_repeated_request_gets_its_first_response_and_writes_nothing() {
         400
     );
 }
+
+/// The results of upserts have documents, which nobody paid for.
+#[tokio::test]
+async fn stored_results_cannot_fill_the_disk() {
+    let (site, ada, _) = Site::blog(limits()).await;
+    site.docs(&ada, "POST diaries", json!({"text": "a".repeat(900_000)}))
+        .await
+        .expect(201);
+    let get = json!({"get_or_insert": "diaries", "id": 1, "doc": {"user": ada["id"], "text": ""}});
+    let request = ("POST transaction", "", vec![get; 14].into());
+    assert_eq!(send(&site, &ada, "a", &request).await.0, 200);
+    assert_eq!(send(&site, &ada, "b", &request).await.0, 429);
+}

@@ -69,8 +69,7 @@ impl World {
     fn retain_visible(&mut self, user: Option<u64>) {
         self.recipes.retain(|_, one| {
             let is_member = user.is_some() && one.home.is_some_and(|home| home < 2);
-            (!one.draft && (one.public || is_member))
-                || (Some(one.author) == user && (is_member || one.home.is_none()))
+            (!one.draft && (one.public || is_member)) || Some(one.author) == user
         });
         self.comments.retain(|_, one| {
             Some(one.author) == user
@@ -147,6 +146,8 @@ fn ask(db: &Database) -> [Vec<String>; 2] {
     query!(comments());
     query!(comments().filter(|c| c.recipe.title.eq("cake")));
     query!(comments().order_by(|c| c.recipe.title).limit(4));
+    query!(comments().filter(|c| c.recipe.author.eq(ANN)));
+    query!(likes().filter(|l| l.comment.recipe.eq(3)));
     query!(likes());
     query!(likes().filter(|l| l.comment.recipe.title.eq("soup")));
     query!(likes().filter(|l| l.comment.text.eq("soup")).limit(2));

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bonsaidb_core::find::Findable;
+use bonsaidb_core::key::Key;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_core::search::Searchable;
 use bonsaidb_core::transaction::Transact;
@@ -10,7 +11,7 @@ use bonsaidb_core::{Error, Result};
 use bonsaidb_local::Database;
 
 use super::super::fixture::{self, fails};
-use super::{ANN, BOB, Comment, Member, Recipe, comment, open};
+use super::*;
 
 fn soup(public: bool) -> Recipe {
     Recipe {
@@ -115,6 +116,12 @@ fn many_parents_need_a_condition_or_a_join() -> Result<()> {
     fails(Comment::find(&bob).count(), "must name its parents");
     assert_eq!(Comment::find(&bob).filter(|c| c.recipe.eq(1)).count()?, 1);
     assert_eq!(Comment::find(&bob).filter(|c| c.author.eq(BOB)).count()?, 1);
+    assert_eq!(
+        Comment::find(&bob)
+            .filter(|c| c.recipe.author.eq(BOB))
+            .count()?,
+        0
+    );
     let counts = Recipe::find(&bob)
         .limit(2)
         .select(|r| r.referrers::<Comment>(|c| c.recipe).count());
@@ -142,4 +149,115 @@ fn a_handle_with_validators_skips_only_the_rules() {
             .unwrap(),
         1
     );
+}
+
+/// A join judged the closure's own write, which no rule had checked, and so opened the children of any id.
+#[test]
+fn a_closure_cannot_forge_a_parent() -> Result<()> {
+    let [_, ann, bob, visitor] = open();
+    soup(false).push_into(&ann)?;
+    comment(1, ANN).push_into(&ann)?;
+    for forger in [bob, visitor] {
+        let forged = forger.transact(|tx| {
+            soup(true).overwrite_into(&1, tx)?;
+            let counts = Recipe::find(tx).select(|r| r.referrers::<Comment>(|c| c.recipe).count());
+            assert_eq!(counts.rows()?, [0]);
+            Ok::<_, Error>(())
+        });
+        assert!(forged.is_err());
+    }
+    Ok(())
+}
+
+#[test]
+fn a_closure_lists_its_own_child_by_its_id() -> Result<()> {
+    let [_, ann, ..] = open();
+    soup(true).push_into(&ann)?;
+    let comment = (&comment(1, ANN).push_into(&ann)?).into();
+    let count = ann.transact(|tx| {
+        let id = super::Like {
+            comment,
+            see_also: None,
+        }
+        .push_into(tx)?
+        .header
+        .id;
+        super::Like::list(id..=id, tx).count()
+    });
+    assert_eq!(count?, 1);
+    Ok(())
+}
+
+#[test]
+fn a_former_member_takes_a_recipe_back_or_deletes_it() -> Result<()> {
+    let [db, ann, ..] = open();
+    let membership = Member { user: ANN, home: 1 }.push_into(&db)?;
+    let mut shared = Recipe::push_all(
+        [false, true].map(|public| Recipe {
+            home: Some(1),
+            ..soup(public)
+        }),
+        &ann,
+    )?;
+    membership.delete(&db)?;
+    assert_eq!(Recipe::search(&ann, "soup").count()?, 2);
+    fails(
+        Recipe::find(&ann).update(|r| r.title.set("spam")),
+        "PermissionDenied",
+    );
+    shared[0].contents.home = None;
+    shared[0].update(&ann)?;
+    shared[1].delete(&ann)
+}
+
+#[test]
+fn a_user_who_keeps_hiding_parents_fails_no_read() -> Result<()> {
+    let [db, _, _, visitor] = open();
+    Recipe::push_all(vec![soup(true); 1_500], &db)?;
+    comment(1, ANN).push_into(&db)?;
+    std::thread::scope(|threads| {
+        let hider = threads.spawn(|| {
+            (2..1_500).for_each(|id| drop(soup(false).overwrite_into(&id, &db).unwrap()));
+        });
+        while !hider.is_finished() {
+            assert_eq!(Comment::find(&visitor).count()?, 1);
+        }
+        Ok(())
+    })
+}
+
+#[test]
+fn the_variant_of_a_later_release_is_not_public() -> Result<()> {
+    macro_rules! release {
+        ($post:ident, $status:ident { $($variant:ident),* }) => {
+            #[derive(Clone, Debug, Serialize, Deserialize, Key)]
+            enum $status { $($variant),* }
+
+            #[derive(Debug, Serialize, Deserialize, Collection)]
+            #[collection(name = "posts")]
+            #[access(read = anyone.when(status == $status::Public))]
+            struct $post { status: $status }
+        };
+    }
+    release!(Old, Two { Draft, Public });
+    release!(
+        New,
+        Three {
+            Draft,
+            Public,
+            Sold
+        }
+    );
+    let folder = tempfile::tempdir().unwrap();
+    let configuration = || StorageConfiguration::new(folder.path());
+    New::push_all(
+        [Three::Public, Three::Sold].map(|status| New { status }),
+        &Database::open::<New>(configuration())?,
+    )?;
+    let db = Database::open::<Old>(configuration())?;
+    let visitor = db.with_effective_permissions(
+        statements(db.schematic(), "default", Audience::Anonymous).into(),
+    );
+    assert_eq!(Old::find(&visitor.unwrap()).documents()?.len(), 1);
+    Ok(())
 }

@@ -6,6 +6,7 @@ use syn::ext::IdentExt;
 use syn::{BinOp, Error, Expr, ExprLit, Ident, Lit, Result, UnOp};
 
 use super::{Arguments, Derive, option};
+use crate::syntax::option_content;
 
 const GRANTS: &str = "expected `anyone`, `users`, `member`, `owner`, `user(field)`, \
                       `parent(field)`, `nobody` or a role such as `Role::Owner`, joined by `|`; \
@@ -81,7 +82,12 @@ impl<'a> Parser<'a> {
             }
             (Some("user"), Some(field)) => {
                 fields.push(field);
-                fields.extend(scope.filter(|_| members.is_some()));
+                let is_optional = |name| {
+                    self.derive
+                        .field(name)
+                        .is_ok_and(|scope| option_content(&scope.ty).is_some())
+                };
+                fields.extend(scope.filter(|name| members.is_some() && !is_optional(name)));
                 return self
                     .derive
                     .user(field, true)

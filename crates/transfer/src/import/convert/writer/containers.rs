@@ -6,6 +6,7 @@ use std::collections::HashSet;
 use bonsaidb_core::Result;
 use bonsaidb_core::internal::value::json::Json;
 
+use super::super::scalar::Scalar;
 use super::Writer;
 use crate::Cell;
 use crate::error::invalid;
@@ -15,7 +16,7 @@ use crate::import::convert::mapping::{NO_SUCH_FIELD, bad_cell};
 use crate::import::convert::names::{folded, spelling};
 use crate::import::convert::plan::{ANY, Field, INTEGERS, Id, UNDECLARED};
 use crate::import::convert::row::{Entry, Item, Part};
-use crate::import::convert::scalar::Scalar;
+
 use crate::import::convert::target::Target;
 use crate::import::convert::time::{DurationForm, TimeForm};
 use crate::import::source::Role;
@@ -372,8 +373,17 @@ impl Writer<'_> {
                     self.hints(),
                     &mut json,
                 )
-                .ok()
-                .map(|()| json)
+                .ok()?;
+                // `1.0` and `1.00` are one decimal.
+                let digits = json.trim_matches('"');
+                Some(match key {
+                    Scalar::Decimal if digits.contains('.') => digits
+                        .trim_end_matches('0')
+                        .trim_end_matches('.')
+                        .to_owned(),
+                    Scalar::Decimal => digits.to_owned(),
+                    _ => json,
+                })
             });
             if !seen.insert(key.map_or(Cow::Borrowed(&**name), Cow::Owned)) {
                 return Err(self.refusal(&Input::Text(name.clone()), "the map has that key twice"));
