@@ -67,6 +67,7 @@ impl Change {
         let fields = fields.or_else(|| self.id.take_if(|_| is_by_filter));
         let request = self
             .request(Method::Patch, database)?
+            .with_header("prefer", "return=minimal")
             .with_body(text(fields)?);
         self.send(request, "patched", target, output).await
     }

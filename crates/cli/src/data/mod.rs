@@ -247,6 +247,7 @@ impl DataCommand {
         }
         let send = |request| async move { target.request(request).await.map(drop) };
         let write = |request: Request, body| async move {
+            let request = request.with_header("prefer", "return=minimal");
             output.print(&target.request_json(request.with_body(text(body)?)).await?);
             Ok(())
         };

@@ -161,12 +161,19 @@ impl ViewIndex {
                 .then_some(continue_if(true))
                 .ok_or_else(outdated)
         };
+        let too_many = || {
+            Error::from(bonsaidb_core::Error::serialization(format_args!(
+                "over {CHANGES_MAX} documents of `{}` do not fit the program's type: an operator \
+                 can find the reason with `verify`",
+                self.name.collection
+            )))
+        };
         let skipped = self.tables_at(index)?.skipped;
         if skipped != ABSENT && !self.skipped.is_empty_at(index, skipped)? {
             scan(index, skipped)?.visit_all(|id, _| {
-                if is_visible(id)? { add(id).map_err(|_| Error::from(bonsaidb_core::Error::serialization(format_args!(
-"over {CHANGES_MAX} documents of `{}` do not fit the program's type: an \
-                             operator can find the reason with `verify`", self.name.collection)))) } else {
+                if is_visible(id)? {
+                    add(id).map_err(|_| too_many())
+                } else {
                     Ok(continue_if(true))
                 }
             })?;

@@ -139,7 +139,11 @@ impl Plan {
                 node.key = ty
                     .children()
                     .next()
-                    .and_then(scalar)
+                    .and_then(|key| match key {
+                        Type::Known(Known::Decimal, _) => Some(Scalar::Decimal),
+                        Type::Known(Known::Uuid, _) => Some(Scalar::Uuid),
+                        key => scalar(key),
+                    })
                     .filter(|key| *key != Scalar::Text);
                 Target::Map
             }
