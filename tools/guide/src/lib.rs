@@ -83,6 +83,7 @@ chapters! {
     Reports "reports.md"
     Server "server.md"
     Settings "settings.md"
+    Testing "testing.md"
     Transactions "transactions.md"
     Upsert "upsert.md"
     ViewUpdates "view-updates.md"

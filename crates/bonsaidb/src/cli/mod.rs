@@ -61,6 +61,18 @@ pub use self::arguments::{Args, Command};
 use crate::AnyServerConnection;
 
 /// A program with commands for its server.
+///
+/// Your commands override those of the same name. This trait and `cli::run` leave more to the program than `cli::main`
+/// does:
+///
+/// - They take no folder, address or login name before the command. The configuration names the folder, and `--url` a
+///   server.
+/// - They create no database, and have no `--accept-missing-log` or `--scan-budget`: the configuration sets both.
+/// - Clients can connect and log in only if `default_permissions` allows it.
+/// - They return the error. `cli::exit_code` turns it into an exit status.
+///
+/// While `serve` runs, your commands get a client of that server, with all permissions. If you override `open_server`,
+/// each command first waits for `lock_wait`.
 #[async_trait]
 pub trait CommandLine: Sized + Send + Sync {
     /// The backend of the server.

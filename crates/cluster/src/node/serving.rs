@@ -32,6 +32,10 @@ impl Node {
     /// Checks that another write to `database` would not wait too long. The server does so for its clients. Embedded
     /// writes wait instead, so a program that takes requests of its own can call this to shed load.
     ///
+    /// Each node passes up to 1,024 writes or 8 MiB of a database to its leader at a time. Further writes wait in
+    /// order. Once 256 writes or 16 MiB are pending and another would take more than a second (more on a slow network),
+    /// the node refuses new ones. It always does at 8,192 writes or 64 MiB. One write counts as 4 MiB at most.
+    ///
     /// # Errors
     ///
     /// [`Overloaded`](bonsaidb_core::Error::Overloaded), with the time to wait.

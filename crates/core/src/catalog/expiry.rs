@@ -19,6 +19,23 @@ use crate::value::names::{CollectionName, Name, ViewName};
 pub(super) const INDEX_NAME: &str = "_expiry";
 
 /// A field type that `#[expires]` accepts: a point in time, or an `Option` of one.
+///
+/// # Clocks
+///
+/// A stream reads the clock once, when it takes its snapshot. If a closure writes a time that has passed, its later reads omit
+/// the document. Those by id use the clock of the machine that runs the closure.
+///
+/// In a cluster the leader deletes, and each node hides documents by its own clock.
+///
+/// # Cost
+///
+/// `#[expires]` adds an eager index named `_expiry`, which each write updates. A read looks at its first entry. Only while
+/// expired documents await their deletion does the read look up each of its documents there. Counts and reductions of an index
+/// stay logarithmic, but read their whole range beyond 2,048 such documents, or if the access policy accepts a stale index.
+///
+/// `find` uses that index for ranges and orders of the field, and for an `Option` if the filter excludes `None`. There, a leap
+/// second counts as the second after it. Add an `#[index]` on the field for logarithmic counts, `min` and `max`, for a time type
+/// of your own, or if thousands of times lie after the year 2554.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a point in time, so it cannot have `#[expires]`",
     label = "not a point in time",

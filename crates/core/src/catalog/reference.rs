@@ -29,6 +29,56 @@ use crate::value::key::{ByteSource, Key, KeyEncoding, KeyLayout, KeyVisitor};
 /// let folder = Folder { parent: Some(Ref::new(7)) };
 /// assert_eq!(folder.parent.map(Ref::into_id), Some(7));
 /// ```
+///
+/// # Foreign keys
+///
+/// In the examples, bugs refer to their team.
+///
+/// - **The end of the transaction counts.** Its operations may come in any order, and two new documents may refer to each other.
+///   Operations inside the transaction do not see its cascades yet. Only a target that is deleted and stored again depends on
+///   the order.
+/// - **A new reference is never cascaded.** A transaction that pushes a child and deletes its parent fails with
+///   `ReferenceNotFound`, or with `DocumentReferenced` under `restrict`.
+/// - **Actions are part of the transaction.** They update indexes, and appear in the change feed and the history. The count that
+///   a deletion returns excludes them, as does that of a dry run.
+/// - **No race leaves an orphan.** If an insert and the deletion of its target run concurrently, either the insert fails, or the
+///   deletion acts on the new document.
+/// - **A cascade must fit into memory**: one document for about each 3 KiB of `memory_bytes`: 73,728 by default, and 2,730 with
+///   8 MiB. Cleared documents also count with their size, as do deleted ones if history is kept. A larger cascade fails with
+///   `LimitExceeded`, and changes nothing. Delete the referring documents first, in batches.
+/// - **With access rules, a large cascade finishes in the background**, since other users decide its size. The target and the
+///   first 2,000 referring documents go at once. The others stay visible until their batch, also across a restart, and until
+///   then the target's id cannot be used again. A cascade that can reach a `restrict` is always one transaction.
+///
+/// # Indexes
+///
+/// If a declared index begins with the field of a foreign key, such as `#[index(team, created)]` or `#[index(each(watchers))]`,
+/// the foreign key uses the shortest such index instead of its own:
+///
+/// - That index becomes eager, so a write fails if one of its columns has no valid key. Adding, changing or removing it delays
+///   writes until the new index is built.
+/// - It must not be unique or partial, or have `each` in a later column. The scope of access rules always keeps its own index.
+/// - The bugs of a team are then indexed by `created`, and must be sorted to be in the order of their ids. If you page through
+///   them in that order, add `#[index(team)]`.
+///
+/// # Replacing a target
+///
+/// An overwrite of a team keeps its bugs. A transaction that deletes the team and stores another under its id does not: as in
+/// SQLite, the deletion acts on the documents that referred to the old team.
+///
+/// | a bug that refers to that id at the end | `cascade` or `clear` |
+/// |---|---|
+/// | it did so before the deletion, also if it is updated afterwards | applies |
+/// | it is inserted, upserted or overwritten after the deletion, or changed to refer to it | does not apply |
+///
+/// After a deletion, `get_or_insert` still finds a document that the cascade will delete. The transaction then fails with
+/// `InvalidRequest`: delete that document first, or use `upsert`.
+///
+/// `restrict` allows such a transaction, as a deferred foreign key of SQLite does: the target exists at the end, and the
+/// documents now refer to the new one. The revisions of the new team begin at 0.
+///
+/// Under access rules, a user cannot replace a scope in this way, nor a document of a collection that a `restrict` refers to. A
+/// schema does not open if one user could forbid the deletion of another's document by a `restrict`.
 pub struct Ref<C: Collection>(C::PrimaryKey);
 
 impl<C: Collection> Ref<C> {

@@ -9,6 +9,13 @@ use crate::value::document::DocumentId;
 use crate::value::names::CollectionName;
 
 /// A stored document that the writer's type cannot represent.
+///
+/// A write cannot keep unknown fields in these cases:
+///
+/// - It changes an element of a list that has such a field. An element has no identity, so only equal ones keep theirs.
+///   A `None` is no loss.
+/// - It replaces a variant that its `#[serde(other)]` has captured, or a field that the newer release has renamed.
+/// - It changes the variant of a flattened enum, beside a field that may belong to the former variant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewerDocument {
     /// The collection of the document.

@@ -7,6 +7,10 @@ use serde::{Deserialize, Serialize};
 /// The consistency level of reads in a cluster. Without a cluster, every read is current.
 ///
 /// At every level a read sees one committed state of its database.
+///
+/// At the two weaker levels, a client that changes nodes may see older writes of others than before. A client passes a
+/// bookmark of its writes to the next node if it has several addresses or names a level; it does not know of those that
+/// a custom API made for it. A node that was restarted and reaches no leader knows only these bookmarks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ReadLevel {

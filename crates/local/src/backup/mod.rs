@@ -40,6 +40,9 @@ impl Storage {
     /// It never removes a backup of [`IncrementalBackups::add`] or of BonsaiDb 0.5, and leaves the
     /// [history](crate::config::StorageConfiguration::keep_history) to the former.
     ///
+    /// No data is removed while the location has an unreadable backup of another call or storage, or a damaged file in
+    /// `bonsaidb.backups/series/backups`. Delete that file when you no longer need it.
+    ///
     /// # Errors
     ///
     /// - [`Error::Backup`](crate::Error::Backup) if the location fails or is full. The earlier backup stays.
@@ -75,6 +78,10 @@ impl Storage {
     /// the databases has data, unless that is to be [replaced](RestoreOptions::replace). An unused database is created
     /// again, so open its handles afterwards. A concurrent write to it either fails, or makes the restore fail. After an
     /// interruption, repeat the call on any node, or [abandon](Self::abandon_restores) it.
+    ///
+    /// The program can keep running while a database is replaced. Outside a cluster, its handles, subscribers and live
+    /// queries then continue with the restored data. If an incomplete backup has only an earlier state of a database,
+    /// that never replaces an existing one: delete the database first.
     ///
     /// # Errors
     ///

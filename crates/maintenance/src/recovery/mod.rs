@@ -84,6 +84,25 @@ pub struct RecoveredCollection {
 ///
 /// It reads and writes the whole database, and needs space for a second file.
 ///
+/// # Recovered data
+///
+/// | damaged part | recovered data |
+/// |---|---|
+/// | the file header, the list of its tables, or the free-page list | everything. Without any header, that cannot be proven, and the report has doubts |
+/// | a branch page | everything, but without proof: its range of ids is reported, and `is_uncertain` |
+/// | a document | all others. The range of ids of its page is reported, and `is_uncertain` for the rest of that page |
+/// | a page with documents, as a whole | all documents in other pages |
+/// | the page with the names of the collections | everything, by the copy that each checkpoint writes. If no copy is left, nothing: the damaged file stays where it is |
+/// | one of the two copies of the field names of a collection | everything. Without both, the documents that were stored without their names cannot be read |
+/// | the free-page list, and branch pages | everything, but documents that were deleted may be there again, and others as they were before their last change: `is_uncertain` |
+/// | one page, whose write the disk has lost in whole or in part | its intact data, which may be as it was before its last change: `is_uncertain` |
+/// | the file header, whose last write the disk has lost | everything, if the pages of the last checkpoint are intact |
+/// | the WAL | the writes before the first lost one: `lacks_wal`, `others_lacking_wal` |
+/// | the file header, after a crash while it was written | everything, but documents that were deleted may be there again, and what was written last is missing: `is_uncertain`, `lacks_wal` |
+/// | the file's WAL position, after a crash | what was in the file. What was written last is in the WAL, and cannot be added: `lacks_wal` |
+/// | one of the two copies of an encrypted file's key, at offsets 0 and 60 KiB | everything. It opens as before; `verify` names it, and compacting the database repairs it |
+/// | both of them | nothing |
+///
 /// # Errors
 ///
 /// [`Error::Store`](bonsaidb_local::Error::Store) if the database does not exist, its table catalog is lost, or the new file cannot be written;

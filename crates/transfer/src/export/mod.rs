@@ -32,6 +32,16 @@ use crate::relational::names::Names;
 ///
 /// It blocks the calling thread, but no writer. Memory holds a page of each collection. SQLite and CSV also need a temporary
 /// file beside the output, with the JSON of one collection at a time. Nothing that it writes is encrypted.
+///
+/// All collections come from one snapshot. The exceptions are shards, a session without the permission `GetLastId`, and
+/// commits that leave no gap for two seconds.
+///
+/// An export of all collections fails if the schema lacks some. A session learns of those only with the permission
+/// `ListAvailableSchemas`. An expired target of a reference is included until it is deleted.
+///
+/// A file has the name of its collection. Characters that some system forbids become `_`, and names that differ only in
+/// case get a number. On Unix, only its owner may read it. A killed export leaves a file `export-*.part`, which you can
+/// delete.
 #[must_use]
 pub struct Export<'a> {
     manifest: Manifest,

@@ -27,6 +27,40 @@ type TableNames<'a> = HashMap<&'a str, String>;
 impl Export<'_> {
     /// Writes a new SQLite file with a table for each collection. The file gets its name once it is complete and synced.
     ///
+    /// # Tables
+    ///
+    /// Each collection is a table, with `_` for punctuation in its name. Each field is a column, whose type holds all
+    /// of its values:
+    ///
+    /// | values | column |
+    /// |---|---|
+    /// | `bool` | `BOOLEAN`: 0 or 1 |
+    /// | integers | `INTEGER` |
+    /// | floats | `REAL`. Any NaN is the text `NaN` |
+    /// | numbers that those two would change: -0, integers beyond `i64`, or both kinds together | no declared type. Integers beyond `i64` are text |
+    /// | text, unit variants, and what serde writes as text: UUIDs, decimals, dates | `TEXT`. Compare decimals by `CAST(price AS REAL)` |
+    /// | `Vec<u8>`, `Bytes` | `BLOB` |
+    /// | `SystemTime`, and with their features the instants of `jiff` and `chrono` | `DATETIME`: RFC 3339 in UTC, with nine digits of fraction, so that it sorts |
+    /// | lists, maps, structs, variants with fields, and mixed values | `JSON TEXT`, with forms for what JSON lacks |
+    /// | `None` | `NULL` |
+    ///
+    /// The primary key is the natural id's column, or else `id`. It is `_id` if another field has that name. A
+    /// composite id has a column for each part, such as `id_0` or `id_country`. A reference becomes a foreign key.
+    /// Of the fields `a` and `A`, the second is the column `A_2`.
+    ///
+    /// A table has these columns only if it needs them:
+    ///
+    /// | column | contents |
+    /// |---|---|
+    /// | `_doc` | a document that has no named fields, such as a list |
+    /// | `_more` | the fields beyond the first thousand, and those with names above 255 bytes |
+    /// | `_absent` | the fields that the document lacks, in columns where `NULL` also means `None` |
+    /// | `_version` | the version of the document's type |
+    /// | `_stored` | the stored bytes, if the columns may not determine them |
+    ///
+    /// The table `_bonsaidb` records the meaning of each column. Rows and columns may be edited before an import, but a
+    /// new column needs a field of its name. An insertion-ordered map may come back in another order.
+    ///
     /// # Errors
     ///
     /// Any [`ExportError`](super::ExportError) but `NotOneCollection`.

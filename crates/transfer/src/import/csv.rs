@@ -17,6 +17,12 @@ const NEEDS_ESCAPES: &str = "this may be PostgreSQL's text format, where \\N is 
                              break, and a quote is text. Set `escapes` to true or false";
 
 /// A CSV file in UTF-8. The ids are in a first column `id`, or else in `_id`, or else in any column `id`.
+///
+/// A `serde_json::Value` has no type to decide by. There, a column of CSV has numbers if all of its first 1,000 rows
+/// do, and otherwise text. So `20.00` and `19.99` are both numbers, and `12` is text beside `007`.
+///
+/// A column such as `tags.0` is an element of a list. Several id columns go to the id's fields by name, or else by
+/// position. Malformed rows are errors. Blank lines are skipped, unless there is only one column.
 #[derive(Debug)]
 pub struct Csv<R> {
     name: String,

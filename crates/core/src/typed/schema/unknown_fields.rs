@@ -22,6 +22,9 @@ impl Schematic {
     /// Each update then deserializes and serializes the stored document once more. Removing a field needs `removed`,
     /// or a new [version](versions).
     ///
+    /// The check covers nested fields, and documents that do not deserialize. It does not notice a value that
+    /// `#[serde(other)]` replaces, and may miss a field in a `HashSet` of enums. A server checks against its own type.
+    ///
     /// # Errors
     ///
     /// [`Error::CollectionNotFound`] unless `C` is defined, and [`Error::Unsupported`] unless it has the default format.

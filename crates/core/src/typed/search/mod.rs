@@ -39,6 +39,17 @@
 //!
 //! Everything else is punctuation, so every text is valid. A text without a word to find has no hits.
 //! Any other finds itself, so `title:save` also finds "title" before "save" in any field.
+//!
+//! # Details of the syntax
+//!
+//! Beyond 64 words, 8 prefixes or 4 KiB the rest of the text is ignored. Other spellings of a word count too. For a count, ask
+//! the search: `is_truncated()`. With `as_you_type`, an unfinished Korean syllable matches too.
+//!
+//! # Without the derive
+//!
+//! A hand-written `Collection` derives `Fields`, implements `HasSearchIndex`, and calls `define_search` in `define_views`, with
+//! a value such as `SearchDeclaration::default().field("text", root::<Self>().text, 100)`. The weight is in percent. The index
+//! reads the stored fields, without serde's defaults and aliases.
 
 #[cfg(feature = "search")]
 mod builder;

@@ -68,6 +68,10 @@ type ChangeDatabase = dyn Fn(&mut Tx<'_>) -> StepResult + Send + Sync;
 /// neither access rules nor validators. Nothing expires for it: it also sees the expired documents that are not deleted yet.
 ///
 /// An error or a panic fails the opening with [`Error::StepFailed`](crate::Error::StepFailed). The next opening resumes.
+///
+/// # Clusters
+///
+/// `wait_for_steps()` returns when the leader has run the steps.
 #[derive(Debug)]
 pub struct Steps(Vec<Step>);
 

@@ -98,6 +98,14 @@ pub trait KeyEncoding<K = Self>: Send + Sync {
 /// assert!(versions[0].as_ord_bytes()? < versions[1].as_ord_bytes()?);
 /// # Ok::<(), IncorrectByteLength>(())
 /// ```
+///
+/// # Assigned ids
+///
+/// The first id is `first_value().next_value()`. Each later one follows the greatest id that the collection ever had, even if
+/// that document was deleted. Within a closure, the ids that it has inserted itself are skipped, and count from its commit.
+///
+/// `next_value` must return a greater key. It may be called several times for one document, so ids can have gaps. Without the
+/// two functions, `push_into` fails with `Error::DocumentPush`, unless the collection has natural or generated ids.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be a key",
     label = "not a key",

@@ -252,6 +252,13 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// If the storage [keeps history](crate::config::StorageConfiguration::keep_history), each backup covers every
     /// transaction since the previous one. [Add](Self::add) a backup first to reach newer transactions.
     ///
+    /// Documents that were changed after that transaction come back with revision number 0. The check of types assumes
+    /// that every recorded type has written documents.
+    ///
+    /// A `KeyTransaction` together with documents counts as two transactions, and the state after the second one has
+    /// both changes. Other key-value changes enter the history when they are written to disk, which depends on the
+    /// key-value persistence.
+    ///
     /// # Errors
     ///
     /// [`Error::StateNotInBackups`], [`core::Error::DatabaseNameAlreadyTaken`](bonsaidb_core::Error), and those of [`restore_backup`](Self::restore_backup).

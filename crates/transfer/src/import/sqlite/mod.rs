@@ -24,6 +24,10 @@ use crate::report::Report;
 use crate::{Error, Result};
 
 /// A SQLite file of any origin, opened read-only. All of its tables are read in one transaction.
+///
+/// A table without a primary key takes its ids from the column `id`, or else from the `rowid`. New ids follow the
+/// counter of `AUTOINCREMENT`. Blobs of `jsonb()` are converted. A `serde_json::Value` takes text as JSON if all text
+/// in the column is JSON, and not all of it numbers.
 #[derive(Debug)]
 pub struct SqliteFile {
     snapshot: Arc<Snapshot>,
