@@ -38,8 +38,7 @@ export class Connection {
   #tabs;
   /** The number of logins and logouts. A request does not outlast one. */
   #logins = 0;
-  /** The last write to each target, while it runs. */
-  #writes = new Map();
+  #lastWrite = Promise.resolve();
 
   constructor({ url, token, retryMs = 30_000, parse = JSON.parse } = {}) {
     const isServed = /^https?:.*\/api\/client\.js$/.test(import.meta.url);
@@ -125,15 +124,13 @@ export class Connection {
     return text ? this.parse(text) : undefined;
   }
 
-  /** Sends a transaction, which takes effect once however often it is retried. It waits for earlier ones to its target. */
+  /** Sends a transaction, which takes effect once however often it is retried. It waits for the earlier ones, whose retries would undo it. */
   write(method, to, value, { rev, signal } = {}) {
     const headers = { "idempotency-key": randomKey(), ...(rev && { "if-match": `"${rev}"` }) };
     const [logins, copy] = [this.#logins, value instanceof FormData ? value : value && JSON.parse(JSON.stringify(value))];
     const cancel = () => Promise.reject(new Problem({ status: 401, type: "invalid-credentials", detail: "The login has changed before this write was sent." }));
     const send = () => (logins === this.#logins ? this.send(method, to, copy, { signal, headers }) : cancel());
-    const done = (this.#writes.get(to)?.then(send, send) ?? send()).finally(() => this.#writes.get(to) === done && this.#writes.delete(to));
-    this.#writes.set(to, done);
-    return done;
+    return (this.#lastWrite = this.#lastWrite.then(send, send));
   }
 
   /** Calls `show` with each result of a target. Returns the function that stops this. */

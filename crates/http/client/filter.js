@@ -25,11 +25,15 @@ const fieldText = (text) => text.replace(/^(-?)(\w+(?:-\w+)+)$/, '$1@["$2"]');
 /** Returns the conditions of a filter on the value at `path`, which must all hold. */
 function conditions(where, path = "@") {
   if (path === "@" && typeof where === "string") return [`(${where})`];
+  if (Array.isArray(where) && path.endsWith("$id") && where.length < 2) throw new TypeError("An array is an id with several fields: use $in for a list.");
   if (Array.isArray(where)) return [path.endsWith("$id") ? [] : `len(${path}) == ${where.length}`, ...where.map((one, at) => conditions(one, `${path}[${at}]`))].flat();
   if (!isObject(where)) return [`${path} == ${literal(where)}`];
   if (path !== "@" && !Object.keys(where).length) throw new TypeError(`A filter has no condition on ${path}.`);
   const all = (one) => `(${conditions(one, path).join(" && ") || "!($id in [])"})`;
   return Object.entries(where).flatMap(([name, value]) => {
+    // The text of a filter has no constant for an array, such as an id with several fields.
+    if (name === "$in" && value?.some(Array.isArray)) return all({ $or: value });
+    if (["$eq", "$ne"].includes(name) && Array.isArray(value)) return all(name === "$eq" ? value : { $not: value });
     if (Object.hasOwn(COMPARISONS, name)) return `${path} ${COMPARISONS[name]} ${literal(value)}`;
     if (Object.hasOwn(METHODS, name)) return `${path}.${METHODS[name]}(${literal(value)})`;
     if (name === "$and") return value.map(all);

@@ -43,7 +43,7 @@ use crate::value::key::{ByteSource, Key, KeyEncoding, KeyLayout, KeyVisitor};
 ///   a deletion returns excludes them, as does that of a dry run.
 /// - **No race leaves an orphan.** If an insert and the deletion of its target run concurrently, either the insert fails, or the
 ///   deletion acts on the new document.
-/// - **A cascade must fit into memory**: one document for about each 3 KiB of `memory_bytes`: 73,728 by default, and 2,730 with
+/// - **A cascade must fit into memory**: one document for about each 3 KiB of `memory_bytes`: 52,224 by default, and 2,730 with
 ///   8 MiB. Cleared documents also count with their size, as do deleted ones if history is kept. A larger cascade fails with
 ///   `LimitExceeded`, and changes nothing. Delete the referring documents first, in batches.
 /// - **With access rules, a large cascade finishes in the background**, since other users decide its size. The target and the

@@ -88,7 +88,7 @@ pub struct Rights<'a> {
     held: RefCell<Held>,
     /// Whether one membership may stand for all in its scope. It may not if the request could remove another, and need it later.
     pub uses_hints: bool,
-    /// Whether queries also read uncommitted documents, whose parents their ids do not tell.
+    /// Whether queries also read uncommitted documents. The stored ones then do not tell which parents a filter needs.
     pub has_own_writes: bool,
 }
 

@@ -195,6 +195,7 @@ impl<'a> Rights<'a> {
                         }
                         _ => None,
                     });
+            let on_parent = on_parent.filter(|_| !self.has_own_writes);
             self.list_visible(reader, parent, &Filter::And(on_parent.collect()), &mut ids)?;
         }
         if ids.len() > LISTED_MAX {

@@ -121,7 +121,8 @@ impl EndUsers {
         record.provider_login = Some((fingerprint(token), now()));
         // The next owner of the former address could reset the password.
         let lower = |email: Option<&str>| email.map(str::to_ascii_lowercase);
-        if record.email_issuer.as_ref() == Some(&provider.issuer)
+        if email.is_some()
+            && record.email_issuer.as_ref() == Some(&provider.issuer)
             && lower(email.as_deref()) != lower(record.verified_email.as_deref())
         {
             let is_free = !self.is_taken(email.as_deref()).await?;

@@ -170,10 +170,10 @@ fn a_closure_cannot_forge_a_parent() -> Result<()> {
 }
 
 #[test]
-fn a_closure_lists_its_own_child_by_its_id() -> Result<()> {
-    let [_, ann, ..] = open();
-    soup(true).push_into(&ann)?;
-    let comment = (&comment(1, ANN).push_into(&ann)?).into();
+fn a_closure_finds_children_by_its_own_writes() -> Result<()> {
+    let [db, ann, ..] = open();
+    soup(false).push_into(&ann)?;
+    let comment = (&comment(1, BOB).push_into(&db)?).into();
     let count = ann.transact(|tx| {
         let id = super::Like {
             comment,
@@ -182,6 +182,13 @@ fn a_closure_lists_its_own_child_by_its_id() -> Result<()> {
         .push_into(tx)?
         .header
         .id;
+        soup(true).overwrite_into(&1, tx)?;
+        assert_eq!(
+            Comment::find(tx)
+                .filter(|c| c.recipe.public.eq(true) & c.recipe.draft.eq(false))
+                .count()?,
+            1
+        );
         super::Like::list(id..=id, tx).count()
     });
     assert_eq!(count?, 1);
