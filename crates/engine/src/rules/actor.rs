@@ -50,9 +50,10 @@ impl Actor {
             session.id.is_none() && session.allowed_to(database_resource_name(database), &action)
         };
         Self {
-            identity: match &session.authentication {
-                SessionAuthentication::Identity(identity) => Some(Arc::clone(identity)),
-                _ => None,
+            identity: if let SessionAuthentication::Identity(identity) = &session.authentication {
+                Some(Arc::clone(identity))
+            } else {
+                None
             },
             is_operator: false,
             creates_profile: has(access::AccessAction::CreateProfile),

@@ -34,7 +34,7 @@ impl Rights<'_> {
                             let mut prefix = vec![set];
                             append_sort_key(&mut prefix, key, false);
                             prefix
-                        }))
+                        }));
                     }
                     _ => prefixes.push(vec![set]),
                 }
