@@ -19,7 +19,7 @@ use super::account::{Account, suspended};
 use super::mail::Outbox;
 use super::policy::{check_email, mailbox};
 use super::rate_limits::Counter;
-use super::record::{EndUser, Link, Record, from_now};
+use super::record::{EndUser, Link, Record, from_now, now};
 use super::{EndUsers, Mail, MailPurpose, enqueue, lookup};
 use crate::problem::{Problem, Result};
 use crate::tickets::random_secret;
@@ -32,8 +32,6 @@ const VERIFICATIONS_HOURLY: u32 = 2;
 const REQUESTS_HOURLY: u32 = 5;
 /// The most passwords that are hashed for one account in an hour, with a link and separately without one.
 const ATTEMPTS_HOURLY: u32 = 10;
-
-const RESET_ACCOUNTS_MAX: usize = 3;
 
 impl EndUsers {
     /// Reads a record from this node's replica.
@@ -91,6 +89,7 @@ impl EndUsers {
         let record = &mut account.record.contents;
         if record.claimed_email.as_ref() != Some(&email) {
             (record.claimed_email, record.verification) = (Some(email), None);
+            record.claimed_at = Some(now() + 1);
             // It would verify the new address.
             record.reset.take_if(|_| record.verified_email.is_none());
         }
@@ -116,11 +115,7 @@ impl EndUsers {
     pub(crate) fn request_reset(self: &Arc<Self>, email: &str) -> Result<()> {
         let (this, email) = (Arc::clone(self), email.to_ascii_lowercase());
         self.in_background(async move {
-            for owner in lookup::find(&this.admin, &email)
-                .await?
-                .iter()
-                .take(RESET_ACCOUNTS_MAX)
-            {
+            for owner in lookup::find(&this.admin, &email).await? {
                 if let Some(mut account) = Account::get(owner.header.id, &this.admin).await?
                     && account.record.contents.email() == owner.contents.email()
                     && let Some(mail) = this.issue(&mut account, MailPurpose::PasswordReset)?

@@ -10,7 +10,7 @@ use super::EndUsers;
 use super::record::{ByText, ByVerifiedEmail, Record, text_key};
 
 /// The most accounts that are read for one address. Anyone can claim it.
-const CLAIMS_MAX: u32 = 100;
+const CLAIMS_MAX: u32 = 3;
 
 impl EndUsers {
     /// Returns the exact name of an account, given that in any case, or its verified address. Other text stays as it is.
@@ -29,7 +29,7 @@ impl EndUsers {
     }
 }
 
-/// Returns the account with this name or verified address. Without one, it returns those that have only claimed the address, oldest first.
+/// Returns the account with this name or verified address. Without one, it returns the first that have claimed the address, in that order.
 pub(super) async fn find(admin: &AsyncDatabase, text: &str) -> Result<Vec<Record>> {
     let (lower, prefix) = (text.to_ascii_lowercase(), text_key(text) + " ");
     let mut found = ByVerifiedEmail::entries_async(admin)
@@ -46,6 +46,6 @@ pub(super) async fn find(admin: &AsyncDatabase, text: &str) -> Result<Vec<Record
             .documents;
     }
     let mut records: Vec<_> = found.into_values().collect();
-    records.sort_by_key(|record| record.contents.created_at);
+    records.sort_by_key(|record| record.contents.claim_time());
     Ok(records)
 }

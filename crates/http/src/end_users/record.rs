@@ -33,6 +33,9 @@ pub struct EndUser {
     pub verified_email: Option<String>,
     /// An address that awaits verification. Several users may claim the same one.
     pub claimed_email: Option<String>,
+    /// The time of that claim, rounded up, if it came after the sign-up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub claimed_at: Option<u64>,
     pub verification: Option<Link>,
     pub reset: Option<Link>,
     /// Whether staff have withheld the password.
@@ -84,6 +87,10 @@ impl EndUser {
         self.verified_email
             .as_deref()
             .or(self.claimed_email.as_deref())
+    }
+
+    pub fn claim_time(&self) -> u64 {
+        self.claimed_at.unwrap_or(self.created_at)
     }
 
     pub const fn is_signed_up(&self) -> bool {
@@ -148,17 +155,22 @@ impl CollectionMapReduce for ByIdentity {
     }
 }
 
-/// Names and addresses for prefix searches, and their count. The id makes each key distinct, so that it can begin a page.
+/// Names and addresses for prefix searches, and their count. Equal addresses sort by the time of their claim.
+/// The id makes each key distinct, so that it can begin a page.
 #[derive(Clone, Debug, View, ViewSchema)]
 #[view(collection = EndUser, name = "by-text", key = String, value = u64)]
+#[view_schema(version = 1)]
 pub struct ByText;
 
 impl CollectionMapReduce for ByText {
     fn map<'doc>(&self, Record { header, contents }: Record) -> ViewMapResult<'doc, Self> {
         let texts = contents.email().into_iter().chain([&*contents.name]);
+        let time = contents.claim_time();
         texts
             .filter(|_| contents.is_signed_up())
-            .map(|text| header.emit_key_and_value(format!("{} {}", text_key(text), header.id), 1))
+            .map(|text| {
+                header.emit_key_and_value(format!("{} {time:020} {}", text_key(text), header.id), 1)
+            })
             .collect()
     }
 

@@ -105,6 +105,25 @@ async fn an_unverified_address_gives_and_blocks_nothing() {
 }
 
 #[tokio::test]
+async fn later_claims_of_an_address_do_not_crowd_out_a_reset() {
+    let (site, names) = (Site::new(settings()).await, ["eve", "mallory", "trudy"]);
+    for name in names {
+        site.sign_up(name).await.expect(201);
+        site.mail().await;
+    }
+    tokio::time::sleep(Duration::from_secs(1)).await; // Their accounts are older.
+    site.sign_up("ada").await.expect(201);
+    site.mail().await;
+    for name in names {
+        site.claim(name, PASSWORD, "ada@example.com")
+            .await
+            .expect(204);
+        site.mail().await;
+    }
+    assert_eq!(site.reset_mail().await.username, "ada");
+}
+
+#[tokio::test]
 async fn mail_and_guesses_are_throttled() {
     let site = Site::new(settings().per_address_hourly(13)).await;
     for number in 0..12 {
