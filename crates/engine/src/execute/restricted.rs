@@ -3,6 +3,7 @@
 // A new request must be classified here.
 #![deny(clippy::wildcard_enum_match_arm)]
 
+use std::any::Any;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -22,7 +23,7 @@ use super::{Access, Policy};
 use crate::changes::Topic;
 use crate::limits::{Budget, PageCapacity};
 use crate::query::scope::{Reach, all_of, confine, unknown_scope};
-use crate::rules::{Actor, Rights, State, confine_view_query};
+use crate::rules::{Actor, Rights, State, confine_view_query, unconfinable_view};
 use crate::{Cursor, Error, Result};
 
 pub(super) struct Restricted<'a> {
@@ -239,12 +240,12 @@ impl<'a> Restricted<'a> {
         let query = Query::new(request.collection.clone()).and(request.filter.clone());
         let (scope, filter) = match self
             .rights
-            .scopes(&engine.store.snapshot()?, Reach::Query(&query))
+            .scopes(&engine.store.snapshot()?, Reach::Query(&query))?
         {
             // With too many parents, any change wakes the query. The filter would test hidden documents.
-            Err(Error::Core(core::Error::LimitExceeded(_))) => (Filter::TRUE, Filter::TRUE),
+            Some(scopes) if scopes.parent.is_some() => (Filter::TRUE, Filter::TRUE),
             scopes => (
-                scopes?.map_or(Filter::TRUE, |scopes| scopes.filter()),
+                scopes.map_or(Filter::TRUE, |scopes| scopes.filter()),
                 query.filter,
             ),
         };
@@ -253,6 +254,10 @@ impl<'a> Restricted<'a> {
 
     fn view<T>(&self, query: &ViewQuery, read: &dyn Fn(ViewQuery) -> Result<T>) -> Result<T> {
         let (engine, collection) = (self.access.engine, &query.view.collection);
+        let rules = self.rights.check_read(collection, DocumentAction::List)?;
+        if rules.is_some_and(|rules| rules.parent().is_some()) {
+            return Err(unconfinable_view(query).into());
+        }
         self.find_stable(
             Actor::READ_ATTEMPTS_MAX,
             &Query::new(collection.clone()),
@@ -301,26 +306,41 @@ impl<'a> Restricted<'a> {
         yields: Yields<'_>,
         read: &dyn Fn(Query) -> Result<T>,
     ) -> Result<T> {
-        // A search has the snapshot of its index.
-        let attempts = if query.search.is_some() {
-            Actor::READ_ATTEMPTS_MAX
-        } else {
-            1
-        };
-        match self.find_stable(attempts, query, yields, read)? {
-            Some(result) => return Ok(result),
-            None if query.search.is_some() => return Err(Actor::unstable_memberships().into()),
-            None => {}
+        let engine = self.access.engine;
+        #[cfg(feature = "search")]
+        if query.search.is_some() {
+            self.rights
+                .check_read(&query.collection, DocumentAction::List)?;
+            let index = crate::query::search::find_index(&engine.indexes, query)?;
+            let held = Arc::new(index.snapshot(engine)?);
+            return self.find_at((&held.documents, &(held.clone() as _)), query, yields, read);
         }
-        let (mut query, snapshot) = (query.clone(), self.access.engine.store.snapshot()?);
+        self.find_stable(1, query, yields, read)?.map_or_else(
+            || {
+                let held = Arc::new(engine.store.snapshot()?);
+                self.find_at((&held, &(held.clone() as _)), query, yields, read)
+            },
+            Ok,
+        )
+    }
+
+    /// Runs a query with the scopes of a snapshot, and makes it read the `held` state that has this snapshot.
+    fn find_at<T>(
+        &self,
+        (snapshot, held): (&Snapshot, &Arc<dyn Any + Send + Sync>),
+        query: &Query,
+        yields: Yields<'_>,
+        read: &dyn Fn(Query) -> Result<T>,
+    ) -> Result<T> {
+        let mut query = query.clone();
         confine(&mut query, yields, &|reach| {
-            let mut scopes = self.rights.scopes(&snapshot, reach)?;
+            let mut scopes = self.rights.scopes(snapshot, reach)?;
             if let Some(scopes) = &mut scopes {
-                scopes.snapshot.0 = Some(Arc::new(snapshot.clone()));
+                scopes.snapshot.0 = Some(Arc::clone(held));
             }
             Ok(scopes)
         })?;
-        read(query).map_err(|error| self.rights.redact(&snapshot, error))
+        read(query).map_err(|error| self.rights.redact(snapshot, error))
     }
 
     /// Runs a read with the scopes that the user has both before and after it takes its snapshot, if an attempt finds such.
@@ -345,7 +365,7 @@ impl<'a> Restricted<'a> {
             drop(before);
             let (scopes, result) = (all_of(&query).cloned().collect::<Vec<_>>(), read(query));
             let after = store.snapshot()?;
-            // A later attempt need not have the parents that were published meanwhile.
+            // A later attempt need not have the scopes that the user has joined meanwhile.
             let holds = |now: &Query| {
                 scopes
                     .iter()

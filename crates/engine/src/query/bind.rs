@@ -137,6 +137,11 @@ impl BoundQuery {
         self.query.scopes.is_some()
     }
 
+    /// Whether its ranges have hidden documents, which only a lookup of their parents tells apart.
+    pub fn tests_parents(&self) -> bool {
+        super::scope::parent_lookup(&self.query).is_some()
+    }
+
     /// Returns the condition on the scope, which is the first conjunct. Binding has intersected it with the filter's own.
     pub fn scope(&self) -> Option<&Predicate> {
         self.conjuncts().first().filter(|_| self.is_scoped())

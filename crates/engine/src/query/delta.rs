@@ -27,8 +27,18 @@ pub struct Delta {
     versions: Vec<Version>,
     /// The number of each document's last version.
     latest: BTreeMap<DocumentId, usize>,
+    /// The number of leading versions that access rules have checked.
+    checked: usize,
     indexes: Vec<Index>,
     bytes: usize,
+}
+
+/// The versions that a read sees.
+#[derive(Clone, Copy)]
+pub(super) enum Writes {
+    All,
+    /// Not those of a closure, which no rule has checked yet.
+    Checked,
 }
 
 struct Version {
@@ -102,9 +112,18 @@ impl Delta {
         self.version(id, count).is_some()
     }
 
+    /// Records that access rules have checked all versions so far.
+    pub const fn mark_checked(&mut self) {
+        self.checked = self.len();
+    }
+
     /// Returns the last version of a document, if it has one. That may be its deletion.
-    pub(super) fn last(&self, id: &[u8]) -> Option<&Option<OwnedDocument>> {
-        Some(&self.versions[*self.latest.get(&DocumentId::try_from(id).ok()?)?].document)
+    pub(super) fn last(&self, id: &[u8], writes: Writes) -> Option<&Option<OwnedDocument>> {
+        let count = match writes {
+            Writes::All => self.len(),
+            Writes::Checked => self.checked,
+        };
+        Some(&self.versions[self.version(&id.try_into().ok()?, count)?].document)
     }
 
     /// Adds some versions of another delta of the same snapshot.

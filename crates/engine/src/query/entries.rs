@@ -193,6 +193,10 @@ impl Run {
         let Some(mut range) = self.ranges.pop_front().filter(|_| table.id != ABSENT) else {
             return Ok(0);
         };
+        // The entry of a hidden document is not counted, and ends no batch.
+        let tests_parents = execution.bound.tests_parents();
+        let is_visible =
+            |id: &[u8]| Ok::<_, Error>(!execution.is_unindexed(id) && execution.is_visible(id)?);
         if let Some(view) = &table.view
             && execution.plan.paths[self.path].is_unique
             && execution.plan.paths[self.path].is_lookup()
@@ -201,6 +205,9 @@ impl Run {
                 return Ok(0);
             };
             let id = view.split_entry(&range.start, &value, &mut decoder.view_key)?;
+            if tests_parents && !is_visible(id)? {
+                return Ok(0);
+            }
             return decoder.push(execution, self.path, id, queue).map(|()| 1);
         }
         let (is_backward, reverses) = (
@@ -214,6 +221,18 @@ impl Run {
             .snapshot
             .range(table.id, range.bounds(), direction(is_backward))?
             .visit_all(|row, value| {
+                let id = match &table.view {
+                    Some(view) => value
+                        .map_err(Error::from)
+                        .and_then(|value| view.split_entry(row, value, &mut decoder.view_key)),
+                    None => Ok(row),
+                };
+                if tests_parents
+                    && let Ok(id) = id
+                    && !is_visible(id)?
+                {
+                    return Ok(ControlFlow::Continue(()));
+                }
                 if reverses && let Some(key) = key_part(row).filter(|key| **key != *ties) {
                     queue.reverse_from(queued_before);
                     key.clone_into(&mut ties);
@@ -224,11 +243,7 @@ impl Run {
                     return Ok::<_, Error>(ControlFlow::Break(()));
                 }
                 read += 1;
-                let id = match &table.view {
-                    Some(view) => view.split_entry(row, value?, &mut decoder.view_key)?,
-                    None => row,
-                };
-                decoder.push(execution, self.path, id, queue)?;
+                decoder.push(execution, self.path, id?, queue)?;
                 Ok(ControlFlow::Continue(()))
             })?;
         match next {

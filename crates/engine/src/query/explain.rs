@@ -112,6 +112,9 @@ impl Prepared {
             (Strategy::SortEntries, _) => steps.push(sort("entries")),
             _ => {}
         }
+        if bound.tests_parents() {
+            steps.push("test the parent of each document".to_owned());
+        }
         let mut tested = Vec::new();
         plan.residual(bound)
             .for_each(|one| fields(one, &mut tested));

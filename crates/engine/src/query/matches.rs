@@ -219,6 +219,7 @@ impl Matches {
         };
         fetch(execution, &ids, &mut |position, stored| {
             let is_visible = match stored {
+                _ if execution.bound.tests_parents() => execution.is_visible(ids[position])?,
                 Ok(stored) => scope.admits(ids[position], stored)?,
                 Err(_) => scope.admits_id(ids[position])?,
             };

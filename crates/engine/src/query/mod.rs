@@ -40,7 +40,7 @@ mod rows;
 mod scanner;
 pub(crate) mod scope;
 #[cfg(feature = "search")]
-mod search;
+pub(crate) mod search;
 mod suggest;
 
 pub use choose::Views;

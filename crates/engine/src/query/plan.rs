@@ -324,12 +324,15 @@ impl Plan {
             .fold(usize::MAX, usize::min)
     }
 
-    /// Whether the plan may read the whole collection for a small result.
+    /// Whether the plan may read the whole collection for a small result. What strangers publish must not decide that.
     pub fn is_scan(&self, bound: &BoundQuery) -> bool {
         let returns_all_it_reads = bound.conjuncts().is_empty()
             && self.strategy >= Strategy::Incremental(0)
             && (bound.aggregation.is_none() || bound.query.limit.is_some());
-        self.narrowness() == 0 && self.reduce.is_none() && !returns_all_it_reads
+        self.narrowness() == 0
+            && self.reduce.is_none()
+            && !returns_all_it_reads
+            && !bound.tests_parents()
     }
 }
 

@@ -18,7 +18,7 @@ use super::pinned::Pinned;
 use super::plan::Plan;
 use super::rows::Stored;
 use super::scanner::Scanner;
-use super::scope::ScopeTest;
+use super::scope::{ScopeTest, parent_lookup};
 use crate::context::Context;
 use crate::documents::{Collection, natural_ids};
 use crate::limits::Budget;
@@ -67,7 +67,7 @@ impl Prepared {
         if let Some(held) = super::scope::held_snapshot(&query) {
             return Self::joined_at(context, views, &Pinned::new(held), (query, yields), None);
         }
-        if (&query, &yields).has_joins() {
+        if (&query, &yields).has_joins() || parent_lookup(&query).is_some() {
             return Self::joined(context, views, query, yields);
         }
         Self::planned(context, views, None, query, yields.aggregation())

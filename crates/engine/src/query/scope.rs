@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator, Predicate};
 use bonsaidb_core::internal::expr::syntax::{Filter, Join, Joined, Path};
-use bonsaidb_core::internal::request::query::{JoinedScopes, Query, Scopes, Yields};
+use bonsaidb_core::internal::request::query::{JoinedScopes, ParentLookup, Query, Scopes, Yields};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{Read, Snapshot};
 
@@ -96,6 +96,9 @@ pub(crate) fn confine(
             fields.push(&referrers.field);
         }
     });
+    if let Some(parent) = parent_lookup(query) {
+        pending.entry(parent.collection.clone()).or_default();
+    }
     let mut joined = JoinedScopes::new();
     while let Some((name, fields)) = pending.pop_first() {
         let found = match scopes(Reach::Joined(&name, &fields)) {
@@ -113,8 +116,18 @@ pub(crate) fn confine(
     Ok(())
 }
 
+/// Returns the test of each document's parent, if the scopes of a query list no parents. It runs as a join.
+#[inline]
+pub(crate) fn parent_lookup(query: &Query) -> Option<&ParentLookup> {
+    query.scopes.as_ref()?.parent.as_ref()
+}
+
+/// Returns the collections in which a query or its joins look up parents.
+pub(super) fn parent_collections(query: &Query) -> impl Iterator<Item = &CollectionName> {
+    all_of(query).filter_map(|scopes| Some(&scopes.parent.as_ref()?.collection))
+}
+
 /// Returns the scopes of a query, and of its joins.
-#[cfg(feature = "access")]
 pub(crate) fn all_of(query: &Query) -> impl Iterator<Item = &Scopes> {
     query
         .scopes
@@ -124,8 +137,8 @@ pub(crate) fn all_of(query: &Query) -> impl Iterator<Item = &Scopes> {
 }
 
 /// Returns the snapshot that the scopes bind a query to.
-#[cfg(feature = "access")]
-pub(super) fn held_snapshot(query: &Query) -> Option<Snapshot> {
+#[cfg(any(feature = "access", feature = "search"))]
+pub(super) fn held_snapshot<T: Clone + 'static>(query: &Query) -> Option<T> {
     all_of(query).find_map(|scopes| scopes.snapshot.0.as_ref()?.downcast_ref().cloned())
 }
 
@@ -137,6 +150,11 @@ pub(super) fn bind(
     filter: &Filter,
 ) -> bonsaidb_core::Result<Predicate> {
     filter.check()?;
+    if scopes.parent.is_some() {
+        // Any index will do, since the scan drops the entries of hidden documents.
+        let any = Predicate::Or(vec![Predicate::And(Vec::new())]);
+        return Ok(any.and(evaluator.predicate(filter)?));
+    }
     if let Some(only) = scopes.only() {
         return evaluator.predicate(&Filter::And(vec![only.filter(), filter.clone()]));
     }

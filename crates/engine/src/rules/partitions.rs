@@ -1,6 +1,5 @@
 //! The partitions of a search index that an actor may read.
 
-use bonsaidb_core as core;
 use bonsaidb_core::internal::catalog::rules::Rules;
 use bonsaidb_core::internal::catalog::rules::partitions::{
     conditional, holding, is_public, partition_of, readers_index,
@@ -11,7 +10,7 @@ use bonsaidb_store::Read;
 
 use super::Rights;
 use super::memberships::read_document;
-use super::scopes::{Granted, LISTED_MAX};
+use super::scopes::Granted;
 use crate::Result;
 use crate::views::EntryRange;
 
@@ -86,12 +85,8 @@ impl Rights<'_> {
                     self.key(name, column, (id, &document.contents)).ok_or(())
                 }));
             }
-            if found.len() > LISTED_MAX {
-                return Err(core::Error::limit_exceeded(format!(
-                    "the user cannot search `{name}`, whose documents name them with over \
-                     {LISTED_MAX} different parents, scopes or users"
-                ))
-                .into());
+            if found.len() > self.scan_budget() {
+                return Err(self.too_many_partitions(name));
             }
             next = if has_ids {
                 Some([&row[..], &[0]].concat())

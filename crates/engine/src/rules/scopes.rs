@@ -1,6 +1,7 @@
 //! The [`Scopes`] of a read: one branch for each grant of `read`, with the keys that hold for the actor.
 //!
 //! The keys of `parent(..)` are the visible ones among the parents that a query names. If it names none, they are listed.
+//! Strangers decide how many there are, so beyond a limit the query tests the parent of each child.
 
 use std::collections::BTreeSet;
 use std::ops::Bound::Unbounded;
@@ -8,7 +9,7 @@ use std::ops::Bound::Unbounded;
 use bonsaidb_core as core;
 use bonsaidb_core::internal::catalog::rules::{Grant, Group, Rules};
 use bonsaidb_core::internal::expr::evaluate::{Column, Predicate};
-use bonsaidb_core::internal::expr::syntax::{DisplayPath, Filter, Segment};
+use bonsaidb_core::internal::expr::syntax::{Filter, Segment};
 use bonsaidb_core::internal::request::query::{Branch, FieldKeys, ParentLookup, Scopes};
 use bonsaidb_core::permissions::bonsai::DocumentAction;
 use bonsaidb_core::schema::CollectionName;
@@ -20,11 +21,23 @@ use crate::tables::{ABSENT, continue_if};
 use crate::views::{EntryRange, Expired};
 use crate::{Error, Result, user_code};
 
-/// The most documents that a decision lists.
-pub(super) const LISTED_MAX: usize = 10_000;
+/// The most parents that a query lists, and the part of the default scan budget that they may take.
+const LISTED_MAX: usize = 10_000;
+const LISTED_SHARE: usize = 100;
 
-/// The ids of listed documents. With more than [`LISTED_MAX`], they are incomplete.
-type Listed = BTreeSet<Vec<u8>>;
+/// The ids of listed documents.
+struct Listed {
+    ids: BTreeSet<Vec<u8>>,
+    limit: usize,
+    is_complete: bool,
+}
+
+impl Listed {
+    fn insert(&mut self, id: Vec<u8>) {
+        self.ids.insert(id);
+        self.is_complete &= self.ids.len() <= self.limit;
+    }
+}
 
 /// Branches, each with its grant.
 pub(super) type Granted<'a> = Vec<(&'a Grant, Branch)>;
@@ -42,10 +55,23 @@ impl<'a> Rights<'a> {
             return Ok(Some(Box::new(Scopes::any(vec![vec![keys]]))));
         }
         let (mut granted, mut scopes) = (self.own_branches(reader, rules)?, Scopes::default());
-        match (rules.parent(), reach) {
-            (Some((column, parent)), Reach::Joined(_, fields))
-                if fields.iter().all(|field| *field == column.path()) =>
-            {
+        let (filter, is_search) = match reach {
+            Reach::Query(query) => (&query.filter, query.search.is_some()),
+            Reach::Joined(..) => (&Filter::TRUE, false),
+        };
+        if let Some((column, parent)) = rules.parent() {
+            let is_lookup = matches!(reach, Reach::Joined(_, fields)
+                if fields.iter().all(|field| *field == column.path()));
+            // A search reads a partition for each parent anyway.
+            let limit = if is_search {
+                self.scan_budget()
+            } else {
+                LISTED_MAX.min(self.scan_budget() / LISTED_SHARE)
+            };
+            if is_lookup || !self.add_parents(reader, (name, rules), filter, limit, &mut granted)? {
+                if is_search {
+                    return Err(self.too_many_partitions(name));
+                }
                 scopes.parent = Some(ParentLookup {
                     collection: parent.clone(),
                     path: column.path().to_vec(),
@@ -54,17 +80,27 @@ impl<'a> Rights<'a> {
                         .collect(),
                 });
             }
-            (_, Reach::Query(query)) => {
-                self.add_parents(reader, (name, rules), &query.filter, &mut granted)?;
-            }
-            _ => self.add_parents(reader, (name, rules), &Filter::TRUE, &mut granted)?,
         }
         #[cfg(feature = "search")]
-        if matches!(reach, Reach::Query(query) if query.search.is_some()) {
+        if is_search {
             scopes.partitions = Some(self.partitions(reader, (name, rules), &granted)?);
         }
         scopes.branches = granted.into_iter().map(|(_, branch)| branch).collect();
         Ok(Some(Box::new(scopes)))
+    }
+
+    /// Returns the default scan budget. That of a query must not decide how its scopes are found.
+    pub(super) fn scan_budget(&self) -> usize {
+        usize::try_from(self.context.options.scan_budget).unwrap_or(usize::MAX)
+    }
+
+    pub(super) fn too_many_partitions(&self, name: &CollectionName) -> Error {
+        core::Error::limit_exceeded(format!(
+            "the documents of `{name}` that the user sees have more parents or readers than the \
+             scan budget of {} lets a search read: name a parent, or raise the storage's budget",
+            self.scan_budget()
+        ))
+        .into()
     }
 
     /// Returns the ids of the parents that the matches of a filter can have, if it names them or the matches. Some may be hidden. A hidden
@@ -153,27 +189,34 @@ impl<'a> Rights<'a> {
         Ok(FieldKeys::new(column.path(), keys))
     }
 
-    /// Adds the branches of `parent(..)`, unless the others have all matches of the filter.
+    /// Adds the branches of `parent(..)`, unless the others have all matches of the filter. Returns false, and adds none, if
+    /// that would list more than `limit` parents.
     fn add_parents(
         &self,
         reader: &dyn Read,
         (name, rules): (&CollectionName, &'a Rules),
         filter: &Filter,
+        limit: usize,
         granted: &mut Granted<'a>,
-    ) -> Result<()> {
+    ) -> Result<bool> {
         let Some((column, parent)) = rules
             .parent()
             .filter(|_| parent_grants(rules).next().is_some())
         else {
-            return Ok(());
+            return Ok(true);
         };
-        let mut ids = Listed::new();
+        let mut listed = Listed {
+            ids: BTreeSet::new(),
+            limit,
+            is_complete: true,
+        };
         if let Some(named) = self.named_parents(reader, name, filter)? {
+            listed.limit = usize::MAX;
             self.list_named(
                 reader,
                 parent,
                 named.into_iter().flatten().map(Ok),
-                &mut ids,
+                &mut listed,
             )?;
         } else {
             let own = Scopes::any(granted.iter().map(|(_, branch)| branch.clone()).collect());
@@ -181,7 +224,7 @@ impl<'a> Rights<'a> {
                 .bind(name, filter)?
                 .implies(&self.bind(name, &own.filter())?)
             {
-                return Ok(());
+                return Ok(true);
             }
             let on_parent =
                 filter
@@ -196,19 +239,23 @@ impl<'a> Rights<'a> {
                         _ => None,
                     });
             let on_parent = on_parent.filter(|_| !self.has_own_writes);
-            self.list_visible(reader, parent, &Filter::And(on_parent.collect()), &mut ids)?;
+            self.list_visible(
+                reader,
+                parent,
+                &Filter::And(on_parent.collect()),
+                &mut listed,
+            )?;
         }
-        if ids.len() > LISTED_MAX {
-            let field = DisplayPath(column.path());
-            return Err(core::Error::limit_exceeded(format!(
-                "the user sees more than {LISTED_MAX} documents of `{parent}`, so a query of \
-                 `{name}` must name its parents: add a condition such as `{field} == ..`"
-            ))
-            .into());
+        if !listed.is_complete {
+            return Ok(false);
         }
         let test = FieldKeys::new(
             column.path(),
-            ids.iter().map(|id| column.key_of_id(id)).collect(),
+            listed
+                .ids
+                .into_iter()
+                .map(|id| column.key_of_id(&id))
+                .collect(),
         );
         granted.extend(parent_grants(rules).map(|grant| {
             (
@@ -219,7 +266,7 @@ impl<'a> Rights<'a> {
                     .collect(),
             )
         }));
-        Ok(())
+        Ok(true)
     }
 
     /// Lists the visible matches of a filter, and perhaps other visible documents.
@@ -228,18 +275,19 @@ impl<'a> Rights<'a> {
         reader: &dyn Read,
         name: &CollectionName,
         filter: &Filter,
-        ids: &mut Listed,
+        listed: &mut Listed,
     ) -> Result<()> {
         let Some(rules) = self.read_rules(name) else {
             return self.list_named(
                 reader,
                 name,
                 keys_of(reader, self.context.collection(name)?.documents)?,
-                ids,
+                listed,
             );
         };
         let mut granted = self.own_branches(reader, rules)?;
-        self.add_parents(reader, (name, rules), filter, &mut granted)?;
+        listed.is_complete &=
+            self.add_parents(reader, (name, rules), filter, listed.limit, &mut granted)?;
         let filter = self.bind(name, filter)?;
         for (_, branch) in &mut granted {
             for test in branch {
@@ -250,11 +298,11 @@ impl<'a> Rights<'a> {
         }
         for (grant, branch) in &granted {
             if filter.implies(&self.bind(name, &Scopes::any(vec![branch.clone()]).filter())?) {
-                return self.list_branch(reader, (name, rules), grant, branch, ids);
+                return self.list_branch(reader, (name, rules), grant, branch, listed);
             }
         }
         granted.iter().try_for_each(|(grant, branch)| {
-            self.list_branch(reader, (name, rules), grant, branch, ids)
+            self.list_branch(reader, (name, rules), grant, branch, listed)
         })
     }
 
@@ -265,10 +313,10 @@ impl<'a> Rights<'a> {
         (name, rules): (&CollectionName, &Rules),
         grant: &Grant,
         branch: &Branch,
-        ids: &mut Listed,
+        listed: &mut Listed,
     ) -> Result<()> {
         if let Some(test) = branch.iter().find(|test| test.path == [Segment::Id]) {
-            return self.list_named(reader, name, test.keys.iter().cloned().map(Ok), ids);
+            return self.list_named(reader, name, test.keys.iter().cloned().map(Ok), listed);
         }
         let index = grant
             .index
@@ -281,6 +329,9 @@ impl<'a> Rights<'a> {
             (view.tables()?, self.context.collection(name)?, Vec::new());
         // At most one test has several keys.
         for run in 0..branch.iter().map(|test| test.keys.len()).product() {
+            if !listed.is_complete {
+                break;
+            }
             let fields: Vec<_> = branch
                 .iter()
                 .map(|test| &test.keys[run % test.keys.len()][..])
@@ -297,12 +348,12 @@ impl<'a> Rights<'a> {
                 .visit_all(|row, value| {
                     let id = view.split_entry(row, value?, &mut key)?;
                     if !Expired::is_expired(collection, reader, id)? {
-                        ids.insert(id.to_vec());
+                        listed.insert(id.to_vec());
                     }
-                    Ok::<_, Error>(continue_if(ids.len() <= LISTED_MAX))
+                    Ok::<_, Error>(continue_if(listed.is_complete))
                 })?;
         }
-        self.list_named(reader, name, keys_of(reader, tables.skipped)?, ids)
+        self.list_named(reader, name, keys_of(reader, tables.skipped)?, listed)
     }
 
     fn list_named(
@@ -310,14 +361,14 @@ impl<'a> Rights<'a> {
         reader: &dyn Read,
         name: &CollectionName,
         named: impl IntoIterator<Item = Result<Vec<u8>>>,
-        ids: &mut Listed,
+        listed: &mut Listed,
     ) -> Result<()> {
         for id in named {
             let id = id?;
-            if ids.len() > LISTED_MAX {
+            if !listed.is_complete {
                 break;
             } else if self.visible(reader, name, &id)?.is_some() {
-                ids.insert(id);
+                listed.insert(id);
             }
         }
         Ok(())

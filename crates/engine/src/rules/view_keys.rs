@@ -15,12 +15,7 @@ pub fn confine_view_query(
     index: Option<&IndexDefinition>,
     scopes: &Scopes,
 ) -> Result<()> {
-    let scopes = scopes.only().ok_or_else(|| {
-        Error::unsupported(format!(
-            "access rules cannot restrict view `{}`: use `find`",
-            query.view
-        ))
-    })?;
+    let scopes = scopes.only().ok_or_else(|| unconfinable_view(query))?;
     let (view, field) = (&query.view, DisplayPath(&scopes.path));
     let begins_with_scope = |index: &&IndexDefinition| {
         index.columns.first().is_some_and(|first| {
@@ -85,6 +80,14 @@ pub fn confine_view_query(
     // The state of a stale index tells of other users' queries, and may have documents that have left the scope.
     query.access_policy = AccessPolicy::UpdateBefore;
     Ok(())
+}
+
+/// Returns the error for a view of documents whose scope alone does not decide who reads them.
+pub fn unconfinable_view(query: &ViewQuery) -> Error {
+    Error::unsupported(format!(
+        "access rules cannot restrict view `{}`: use `find`",
+        query.view
+    ))
 }
 
 /// Returns the half-open intersection of two ranges, unless it is empty.

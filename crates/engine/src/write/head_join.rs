@@ -43,15 +43,15 @@ impl HeadJoin {
         plan: &mut Plan<'_>,
     ) -> Result<(Vec<DocumentId>, Vec<OwnedDocument>)> {
         let (writer, deltas) = (planner.writer, Deltas::default());
+        if let Some(hook) = &planner.hook {
+            self.query.confine(&|reach| hook.scopes(plan, reach))?;
+        }
         for name in &self.query.collections {
             let delta = guarded_changes(writer, name, &self.pinned.documents, plan)?;
             planner
                 .work
                 .spend_rows(&writer.context, delta.len() as u64)?;
             lock(&deltas).insert(name.clone(), delta);
-        }
-        if let Some(hook) = &planner.hook {
-            self.query.confine(&|reach| hook.scopes(plan, reach))?;
         }
         let found = self.query.run(
             (&writer.context, &writer.views),
@@ -93,5 +93,6 @@ pub(super) fn guarded_changes(
             return Err(conflict(&writer.context, collection));
         }
     }
+    delta.mark_checked();
     Ok(delta)
 }

@@ -92,7 +92,6 @@ pub struct Writer {
     eager: BTreeMap<CollectionName, Vec<Arc<ViewIndex>>>,
     /// Only collections with expiry or foreign keys have an entry.
     constraints: BTreeMap<CollectionName, Constraints>,
-    /// The indexes of the membership collections.
     rule_indexes: RuleIndexes,
     rates: charges::Rates,
     outcome_rates: charges::Rates,

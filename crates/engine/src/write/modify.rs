@@ -24,6 +24,7 @@ use super::head_query::{HeadQuery, Matcher, check_collection};
 use super::transaction::{TransactionPlanner, check_natural_id};
 use crate::documents::{Collection, packed};
 use crate::limits::Budget;
+use crate::query::scope::parent_lookup;
 use crate::{Error, Result, user_code};
 
 /// The approximate memory of one changed document in a transaction, beyond its contents.
@@ -66,8 +67,10 @@ impl<'a> Modifier<'a> {
             })?),
             Mutation::Delete => None,
         };
+        let tests_parents =
+            matches!(&modification.target, Target::Query(query) if parent_lookup(query).is_some());
         let (candidates, matcher) = match &modification.target {
-            target if modification.has_joins() => {
+            target if modification.has_joins() || tests_parents => {
                 let mut query = limited(writer, target.to_query(&collection.name));
                 check_collection(&query, collection)?;
                 if !matches!(target, Target::Query(_)) {

@@ -20,7 +20,7 @@ pub struct Scopes {
     pub branches: Vec<Branch>,
     /// The sorted prefixes of the visible partitions, in a search whose index the rules partition.
     pub partitions: Option<Vec<Vec<u8>>>,
-    /// Set in a join that tests the parent of each lookup, instead of listing all visible ones.
+    /// Set if the parent of each document is tested, instead of listing all visible ones.
     pub parent: Option<ParentLookup>,
     pub snapshot: HeldSnapshot,
 }
@@ -75,8 +75,8 @@ impl Scopes {
     /// Returns the test, if it is the only one.
     #[inline]
     pub fn only(&self) -> Option<&FieldKeys> {
-        match &self.branches[..] {
-            [branch] if branch.len() == 1 && self.partitions.is_none() => branch.first(),
+        match (&self.branches[..], &self.partitions, &self.parent) {
+            ([branch], None, None) if branch.len() == 1 => branch.first(),
             _ => None,
         }
     }

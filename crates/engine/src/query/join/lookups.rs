@@ -17,9 +17,10 @@ use super::planner::Planner;
 use crate::context::Context;
 use crate::documents::{Collection, describe_damage, packed};
 use crate::query::aggregate::aggregate;
+use crate::query::delta::Writes;
 use crate::query::prepared::Execution;
 use crate::query::rows::{Counters, Stored};
-use crate::query::scope::ScopeTest;
+use crate::query::scope::{ScopeTest, unknown_scope};
 use crate::query::{Base, Overlay, Prepared};
 use crate::sync::lock;
 use crate::tables::ABSENT;
@@ -43,7 +44,7 @@ impl Joins {
         let Ok(id) = DocumentId::try_from(id) else {
             return Ok(());
         };
-        match self.visit_visible(context.collection(name)?, &id, self.deltas.as_ref(), visit) {
+        match self.visit_visible(context.collection(name)?, &id, Writes::All, visit) {
             Err(Error::Core(error)) => Err(error
                 .context(|| display::Document(name, &id).to_string())
                 .into()),
@@ -52,12 +53,27 @@ impl Joins {
         }
     }
 
-    /// Reads the snapshot, with the uncommitted writes of `deltas` on top.
-    pub(super) fn visit_visible(
+    /// Whether a document exists, and is neither expired nor hidden. It spends no budget.
+    pub(super) fn is_visible(
         &self,
         collection: &Collection,
         id: &[u8],
-        deltas: Option<&super::Deltas>,
+        writes: Writes,
+    ) -> Result<bool> {
+        let mut is_found = false;
+        self.visit_visible(collection, id, writes, &mut |_, _| {
+            is_found = true;
+            Ok(())
+        })?;
+        Ok(is_found)
+    }
+
+    /// Reads the snapshot, with uncommitted writes on top.
+    fn visit_visible(
+        &self,
+        collection: &Collection,
+        id: &[u8],
+        writes: Writes,
         visit: Visitor<'_>,
     ) -> Result<()> {
         let (side, snapshot) = (self.side(&collection.name)?, &self.pinned.documents);
@@ -87,7 +103,10 @@ impl Joins {
                 Ok(())
             }
         };
-        let written = deltas.and_then(|all| lock(all).get(&collection.name)?.last(id).cloned());
+        let written = self
+            .deltas
+            .as_ref()
+            .and_then(|all| lock(all).get(&collection.name)?.last(id, writes).cloned());
         match written {
             Some(Some(document)) => admit(
                 Stored::Overlay(&document),
@@ -124,12 +143,12 @@ impl Joins {
             .zip(reference)
             .ok_or(Error::InternalCommunication)?;
         let mut query = side
-            .all
-            .query
-            .clone()
+            .query()
             .and(reference.column.refers_to(id) & referrers.filter.clone());
-        if let Some(parent) = &side.parent {
-            parent.widen(self, &mut query, id)?;
+        if let Some(parent) = &side.parent
+            && reference.is_to_parent
+        {
+            parent.narrow(self, &mut query, id)?;
         }
         query.order.clone_from(&referrers.order);
         (query.limit, query.require_index) = (referrers.limit, true);
@@ -173,6 +192,17 @@ impl Prepared {
 }
 
 impl Execution<'_> {
+    /// Whether the query may see a document of its collection, if it [tests parents](crate::query::bind::BoundQuery::tests_parents).
+    pub(in crate::query) fn is_visible(&self, id: &[u8]) -> Result<bool> {
+        let (joins, name) = (self.joins()?, &self.collection.name);
+        match joins.is_visible(self.collection, id, Writes::All) {
+            Err(error) if !error.is_damaged_data() => Err(error),
+            Err(_) if !self.bound.query.skip_unreadable => Err(unknown_scope(name)),
+            Ok(true) => Ok(true),
+            _ => joins.pass_hidden(self.context, name).map(|()| false),
+        }
+    }
+
     pub(super) fn joins(&self) -> Result<&Arc<Joins>> {
         self.joins.ok_or(Error::InternalCommunication)
     }

@@ -17,7 +17,7 @@ mod reference;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use bonsaidb_core as core;
 use bonsaidb_core::internal::catalog::index::Entries;
@@ -25,6 +25,7 @@ use bonsaidb_core::internal::expr::syntax::{Join, Joined, Referrers, Segment};
 use bonsaidb_core::internal::request::query::{Query, Yields};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_pot::Dictionary;
+use bonsaidb_store::environment::random;
 
 pub(super) use self::include::Includes;
 pub(crate) use self::pinned_query::PinnedQuery;
@@ -33,6 +34,7 @@ use super::access_path::has_field;
 use super::bind::BoundQuery;
 use super::prepared::find_expired;
 use super::rows::Counters;
+use super::scope::parent_collections;
 use super::{Delta, Pinned, Prepared, Views};
 use crate::context::Context;
 use crate::views::{Expired, ViewIndex};
@@ -50,6 +52,9 @@ pub(super) struct Joins {
     scan_budget: Option<u64>,
     /// The part of that budget which is spent. Planning and execution have one each.
     spent: AtomicU64,
+    /// The number of hidden documents that its scans have passed, and the limit of that.
+    hidden: AtomicU64,
+    hidden_max: OnceLock<u64>,
     entries: AtomicU64,
     documents: AtomicU64,
     /// The steps that the planner has taken, for an explanation.
@@ -92,7 +97,7 @@ impl Joins {
                             context,
                             views,
                             pinned,
-                            (&side.all, field),
+                            (&side, field),
                             deltas.is_some(),
                         );
                         side.references.push(new?);
@@ -102,13 +107,9 @@ impl Joins {
             }
             sides.insert(name.clone(), side);
         }
-        for parent in query
-            .joined_scopes
-            .iter()
-            .filter_map(|(_, scopes)| scopes.parent.as_ref())
-        {
-            if !sides.contains_key(&parent.collection) {
-                sides.insert(parent.collection.clone(), open(&parent.collection)?);
+        for parent in parent_collections(query) {
+            if !sides.contains_key(parent) {
+                sides.insert(parent.clone(), open(parent)?);
             }
         }
         Ok(Arc::new(Self {
@@ -118,6 +119,8 @@ impl Joins {
             sides,
             scan_budget: query.scan_budget,
             spent: 0.into(),
+            hidden: 0.into(),
+            hidden_max: OnceLock::new(),
             entries: 0.into(),
             documents: 0.into(),
             steps: Mutex::default(),
@@ -128,7 +131,7 @@ impl Joins {
         self.sides.get(name).ok_or(Error::InternalCommunication)
     }
 
-    /// Returns the query of the visible documents of a collection. There is none if each lookup tests a parent.
+    /// Returns the query with which a plan can start from a collection. There is none if each lookup tests a parent.
     fn query(&self, name: &CollectionName) -> Result<Query> {
         let side = self.side(name)?;
         side.parent
@@ -149,6 +152,25 @@ impl Joins {
             "the query reads more related documents than its scan budget of {} allows: narrow \
              the filter, set a limit, or raise the budget",
             self.scan_budget.unwrap_or_default()
+        ))
+        .into())
+    }
+
+    /// Counts a hidden document. Their limit is random and cannot be lowered, so that reaching it does not tell their number.
+    fn pass_hidden(&self, context: &Context, name: &CollectionName) -> Result<()> {
+        let limit = self.hidden_max.get_or_init(|| {
+            let budget = self
+                .scan_budget
+                .unwrap_or(u64::MAX)
+                .max(context.options.scan_budget);
+            budget.saturating_add(random() % budget.max(1))
+        });
+        if self.hidden.fetch_add(1, Relaxed) < *limit {
+            return context.check_open();
+        }
+        Err(core::Error::limit_exceeded(format!(
+            "the query passes more hidden documents of `{name}` than the scan budget allows: name \
+             their parent, add an index, or raise the budget"
         ))
         .into())
     }
@@ -196,15 +218,27 @@ impl Side {
             outer.skip_unreadable,
             outer.require_index,
         );
+        let lookup = all.scopes.as_mut().and_then(|scopes| scopes.parent.take());
         let all = Prepared::bind(context, collection, all, None, None)?;
         Ok(Self {
             expired: find_expired(&all, collection, &pinned.documents)?,
             names: collection.packing.names.covering(&pinned.documents)?,
             is_target: false,
-            parent: parent::Parent::bind(&all)?,
+            parent: lookup
+                .map(|one| parent::Parent::bind(&all, one))
+                .transpose()?,
             references: Vec::new(),
             all,
         })
+    }
+
+    /// Returns the query of all its visible documents.
+    fn query(&self) -> Query {
+        let mut query = self.all.query.clone();
+        if let Some((scopes, parent)) = query.scopes.as_mut().zip(self.parent.as_ref()) {
+            scopes.parent = Some(parent.lookup.clone());
+        }
+        query
     }
 }
 

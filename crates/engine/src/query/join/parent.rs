@@ -1,37 +1,30 @@
-//! [`Parent`]: the grants `parent(..)` of a joined collection. Each lookup tests one parent, however many are visible.
+//! [`Parent`]: the grants `parent(..)` of a collection. Each lookup tests one parent, however many are visible.
 
 use bonsaidb_core::internal::expr::evaluate::{Column, Contents, Predicate};
 use bonsaidb_core::internal::request::query::{FieldKeys, ParentLookup, Query, Scopes};
 
 use super::Joins;
 use crate::query::bind::BoundQuery;
+use crate::query::delta::Writes;
 use crate::query::scope::{is_in_scope, unknown_scope};
 use crate::{Error, Result, user_code};
 
 pub(super) struct Parent {
-    lookup: ParentLookup,
+    pub lookup: ParentLookup,
     column: Column,
     conditions: Predicate,
 }
 
 impl Parent {
-    pub fn bind(all: &BoundQuery) -> Result<Option<Self>> {
-        let Some(lookup) = all
-            .query
-            .scopes
-            .as_ref()
-            .and_then(|scopes| scopes.parent.clone())
-        else {
-            return Ok(None);
-        };
+    pub fn bind(all: &BoundQuery, lookup: ParentLookup) -> Result<Self> {
         user_code::call("the query", || {
-            Ok::<_, bonsaidb_core::Error>(Some(Self {
+            Ok::<_, bonsaidb_core::Error>(Self {
                 column: all.evaluator.column(&lookup.path)?,
                 conditions: all
                     .evaluator
                     .predicate(&Scopes::any(lookup.branches.clone()).filter())?,
                 lookup,
-            }))
+            })
         })
     }
 
@@ -63,9 +56,10 @@ impl Parent {
         }
     }
 
-    /// Adds the children of one parent to the scopes of a query, if it is visible.
-    pub fn widen(&self, joins: &Joins, query: &mut Query, parent: &[u8]) -> Result<()> {
+    /// Replaces the lookups of a query by the children of one parent, if that is visible.
+    pub fn narrow(&self, joins: &Joins, query: &mut Query, parent: &[u8]) -> Result<()> {
         if let Some(scopes) = &mut query.scopes
+            && scopes.parent.take().is_some()
             && self.is_visible(joins, parent)?
         {
             let test = [FieldKeys::new(
@@ -88,20 +82,8 @@ impl Parent {
             .context
             .upgrade()
             .ok_or(Error::InternalCommunication)?;
-        let find = |deltas| {
-            let mut is_found = false;
-            joins
-                .visit_visible(
-                    context.collection(&self.lookup.collection)?,
-                    id,
-                    deltas,
-                    &mut |_, _| {
-                        is_found = true;
-                        Ok(())
-                    },
-                )
-                .map(|()| is_found)
-        };
-        Ok(find(None)? && (joins.deltas.is_none() || find(joins.deltas.as_ref())?))
+        let collection = context.collection(&self.lookup.collection)?;
+        let find = |writes| joins.is_visible(collection, id, writes);
+        Ok(find(Writes::Checked)? && (joins.deltas.is_none() || find(Writes::All)?))
     }
 }

@@ -15,7 +15,7 @@ use super::Deltas;
 use crate::Result;
 use crate::context::Context;
 use crate::limits::Budget;
-use crate::query::scope::{Reach, confine};
+use crate::query::scope::{Reach, confine, parent_collections};
 use crate::query::{Pinned, Prepared, Views};
 
 pub(crate) struct PinnedQuery {
@@ -49,13 +49,8 @@ impl PinnedQuery {
         scopes: &dyn Fn(Reach<'_>) -> Result<Option<Box<Scopes>>>,
     ) -> Result<()> {
         confine(&mut self.query, self.output.yields(), scopes)?;
-        let parents = self
-            .query
-            .joined_scopes
-            .iter()
-            .filter_map(|(_, scopes)| scopes.parent.as_ref());
         self.collections
-            .extend(parents.map(|parent| parent.collection.clone()));
+            .extend(parent_collections(&self.query).cloned());
         Ok(())
     }
 

@@ -25,6 +25,7 @@ use crate::query::choose::{Sources, choose, count_up_to};
 use crate::query::matches::Matches;
 use crate::query::plan::{Plan, Strategy};
 use crate::query::rows::{Counters, Wanted};
+use crate::query::scope::parent_lookup;
 use crate::query::{Pinned, Prepared, Views};
 use crate::sync::lock;
 use crate::tables::continue_if;
@@ -93,6 +94,14 @@ impl Prepared {
                 .iter()
                 .flatten()
                 .for_each(|test| catch_up(name, &test.path));
+        }
+        if parent_lookup(&query).is_some() {
+            let own = views
+                .values()
+                .filter(|view| view.name.collection == query.collection);
+            for first in own.filter_map(|view| view.definition.as_ref()?.columns.first()) {
+                catch_up(&query.collection, &first.path);
+            }
         }
         // Each lookup would read the documents by which its index lags.
         (&query, &yields).visit_joins(&mut |join| {
@@ -194,7 +203,9 @@ impl Planner<'_> {
         let mut choice = self.choice(&bound);
         for probe in probes(&bound.query.filter) {
             let steps = lock(&self.joins.steps).len();
-            if let Ok(true) = self.narrow(&mut bound, choice.as_ref().ok(), probe) {
+            // The size of a range must not count hidden documents.
+            let known = choice.as_ref().ok().filter(|_| !bound.tests_parents());
+            if let Ok(true) = self.narrow(&mut bound, known, probe) {
                 choice = self.choice(&bound);
             } else {
                 lock(&self.joins.steps).truncate(steps);

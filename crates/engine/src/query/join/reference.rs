@@ -12,8 +12,9 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::expr::evaluate::Column;
 use bonsaidb_core::internal::expr::syntax::{DisplayPath, Path, Segment};
 use bonsaidb_core::internal::request::query::include::Include;
-use bonsaidb_core::internal::request::query::{Aggregate, Branch, Scopes};
+use bonsaidb_core::internal::request::query::{Aggregate, Branch, ParentLookup, Scopes};
 
+use super::Side;
 use super::begins_with;
 use super::planner::{IDS_MAX, Planner, column, restrict};
 use crate::context::Context;
@@ -36,6 +37,8 @@ pub(super) struct Reference {
     pub field: Path,
     pub column: Column,
     pub views: Views,
+    /// Whether its target is the parent that each lookup tests.
+    pub is_to_parent: bool,
     automatic: Mutex<Automatic>,
 }
 
@@ -48,12 +51,12 @@ enum Automatic {
 }
 
 impl Reference {
-    /// Finds and pins its indexes. `all` is the query of the visible referrers.
+    /// Finds and pins its indexes.
     pub fn open(
         context: &Context,
         views: &Views,
         pinned: &Pinned,
-        (all, field): (&BoundQuery, &Path),
+        (Side { all, parent, .. }, field): (&Side, &Path),
         is_in_transaction: bool,
     ) -> Result<Self> {
         let (column, collection) = (column(all, field)?, &all.query.collection);
@@ -66,7 +69,11 @@ impl Reference {
         };
         // In a transaction, the writes in other scopes decide whether an index lags.
         let scope = all.query.scopes.as_deref();
-        let prefixes = scope.map_or_else(|| vec![Vec::new()], prefixes);
+        let parent = parent.as_ref().map(|parent| &parent.lookup);
+        let is_to_parent = parent.is_some_and(|parent| parent.path == *field);
+        let prefixes = scope
+            .filter(|_| parent.is_none() || is_to_parent)
+            .map_or_else(|| vec![Vec::new()], |scopes| prefixes(scopes, parent));
         let for_all = |find: &dyn Fn(&[&[Segment]]) -> Option<Views>| {
             let each = prefixes
                 .iter()
@@ -74,9 +81,8 @@ impl Reference {
                 .collect::<Option<Vec<_>>>()?;
             Some(each.into_iter().flatten().collect::<Views>())
         };
-        let is_by_parent = scope.is_some_and(|scopes| scopes.parent.is_some());
         let direct = for_all(&|prefix| {
-            if is_by_parent || prefix.contains(&column.path()) {
+            if is_to_parent || prefix.contains(&column.path()) {
                 return with(prefix, true);
             }
             with(
@@ -130,6 +136,7 @@ impl Reference {
             field: field.clone(),
             column,
             views,
+            is_to_parent,
             automatic: automatic.into(),
         })
     }
@@ -198,7 +205,7 @@ impl Reference {
             ..Wanted::default()
         };
         // As a count, it needs no order.
-        let query = planner.joins.query(&lookup.query.collection)?;
+        let query = planner.joins.side(&lookup.query.collection)?.query();
         let all = planner.choose(planner.bind(query, Some(&Aggregate::Count.into()))?)?;
         let overlay = all.own_writes(planner.context)?;
         let execution = all.execution(planner.context, &overlay)?;
@@ -225,11 +232,11 @@ impl Reference {
 }
 
 /// Returns the fields of each branch.
-fn prefixes(scopes: &Scopes) -> Vec<Vec<&[Segment]>> {
+fn prefixes<'a>(scopes: &'a Scopes, parent: Option<&'a ParentLookup>) -> Vec<Vec<&'a [Segment]>> {
     fn paths(branch: &Branch) -> impl Iterator<Item = &[Segment]> {
         branch.iter().map(|test| &test.path[..])
     }
-    let by_parent = scopes.parent.iter().flat_map(|parent| {
+    let by_parent = parent.into_iter().flat_map(|parent| {
         parent.branches.iter().map(|branch| {
             [&parent.path[..]]
                 .into_iter()

@@ -35,7 +35,7 @@ use super::choose::{Sources, Views};
 use super::plan::{Plan, Strategy};
 use super::prepared::{Execution, NO_OVERLAY, Prepared, find_expired};
 use super::rows::{Counters, STEP_ROWS_MIN};
-use super::scope::ScopeTest;
+use super::scope::{ScopeTest, held_snapshot};
 use crate::context::Context;
 use crate::index::Indexes;
 use crate::search::{PinOwner, SearchIndex, SearchSnapshot};
@@ -149,7 +149,9 @@ impl Search {
             _ => (None, 0.into()),
         };
         let is_snapshot_lost = has_token && pinned.is_none();
-        let snapshot = pinned.map_or_else(|| index.snapshot(context), Ok)?;
+        let snapshot = pinned
+            .or_else(|| held_snapshot(query))
+            .map_or_else(|| index.snapshot(context), Ok)?;
         let scope = ScopeTest {
             bound,
             collection: context.collection(&query.collection)?,
@@ -303,7 +305,7 @@ impl Search {
     }
 }
 
-fn find_index(indexes: &Indexes, query: &Query) -> core::Result<Arc<SearchIndex>> {
+pub(crate) fn find_index(indexes: &Indexes, query: &Query) -> core::Result<Arc<SearchIndex>> {
     let (mut all, collection) = (indexes.of_type::<SearchIndex>(), &query.collection);
     all.find(|index| index.name.collection == *collection)
         .ok_or_else(|| {

@@ -360,6 +360,12 @@ impl Attempt {
         let scopes = rules.map_or(Ok(None), |rules| {
             self.scopes(context, rules, Reach::Query(&read.query))
         })?;
+        if scopes
+            .as_ref()
+            .is_some_and(|scopes| scopes.parent.is_some())
+        {
+            return self.joined_query(writer, read, rules);
+        }
         let position = self.add_writes(context, collection, &read.writes, rules)?;
         if rules.is_none()
             && let Some(page) = self.repeat_lookup((writer, collection), position, read)

@@ -1,9 +1,11 @@
 //! Private, shared and public documents, and those that follow a parent.
 
+mod many_parents;
 mod non_interference;
 mod writes;
 
 use bonsaidb_core::access::{Audience, statements};
+use bonsaidb_core::permissions::{Statement, bonsai::SCAN_BUDGET};
 use bonsaidb_core::schema::{Collection, Ref, Schema};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
@@ -38,6 +40,7 @@ struct Recipe {
 #[collection(name = "comments")]
 #[access(read = parent(recipe).when(state == "shown") | user(author))]
 #[access(write = user(author), delete = user(author) | parent(recipe))]
+#[index(text)]
 #[search(text)]
 struct Comment {
     text: String,
@@ -63,8 +66,19 @@ struct Site;
 
 /// Returns the database without a session, and as Ann, Bob and a visitor have it.
 fn open() -> [Database; 4] {
-    let db = Database::open::<Site>(StorageConfiguration::default().memory_only()).unwrap();
-    let permissions = |audience| statements(db.schematic(), "default", audience).into();
+    open_listing(10_000)
+}
+
+/// Like [`open`], where a query lists at most so many `parents`.
+fn open_listing(parents: u64) -> [Database; 4] {
+    let mut configuration = StorageConfiguration::default().memory_only();
+    configuration.scan_budget = 100 * parents;
+    let db = Database::open::<Site>(configuration).unwrap();
+    let permissions = |audience| {
+        let mut all = statements(db.schematic(), "default", audience);
+        all.push(Statement::for_any().with(SCAN_BUDGET, 1_000_000_u64));
+        all.into()
+    };
     let [ann, bob] =
         [ANN, BOB].map(|user| session_of::<Site>(&db, user, permissions(Audience::Users)));
     let visitor = db
@@ -79,5 +93,14 @@ fn comment(recipe: u64, author: u64) -> Comment {
         state: "shown".into(),
         author,
         recipe: Ref::new(recipe),
+    }
+}
+
+fn soup(public: bool) -> Recipe {
+    Recipe {
+        title: "soup".into(),
+        author: ANN,
+        public,
+        ..Recipe::default()
     }
 }

@@ -13,7 +13,7 @@ use bonsaidb_local::Database;
 use bonsaidb_testkit::disk::Random;
 use bonsaidb_testkit::seeds::with_seeds;
 
-use super::{ANN, Comment, Like, Member, Recipe, comment, open};
+use super::{ANN, Comment, Like, Member, Recipe, comment, open_listing};
 
 const IDS: u64 = 60;
 const WORDS: [&str; 4] = ["soup", "pea soup", "cake", "soup and cake"];
@@ -144,6 +144,8 @@ fn ask(db: &Database) -> [Vec<String>; 2] {
     query!(recipes().filter(|r| r.referrers::<Comment>(|c| c.recipe).exists()));
     query!(recipes().filter(|r| r.referrers::<Like>(|l| l.see_also).exists()));
     query!(comments());
+    query!(comments().order_by(|c| c.text.desc()).limit(3));
+    query!(comments().filter(|c| c.text.eq("soup") | c.recipe.eq(2)));
     query!(comments().filter(|c| c.recipe.title.eq("cake")));
     query!(comments().order_by(|c| c.recipe.title).limit(4));
     query!(comments().filter(|c| c.recipe.author.eq(ANN)));
@@ -195,7 +197,12 @@ fn scores<C: SerializedCollection<PrimaryKey = u64>>(
 #[test]
 fn hidden_documents_change_no_answer_and_no_counter() {
     with_seeds(3, |seed| {
-        for (user, reader) in [(Some(ANN), 1), (None, 3)] {
+        let readers = [(Some(ANN), 1), (None, 3)];
+        for ((user, reader), listed) in readers
+            .into_iter()
+            .flat_map(|one| [(one, 10_000), (one, 4)])
+        {
+            let open = || open_listing(listed);
             let (whole, visible, random) = (open(), open(), &mut Random::new(seed));
             World::random(random).store(&whole[0]);
             ask(&whole[reader]);
@@ -213,7 +220,7 @@ fn hidden_documents_change_no_answer_and_no_counter() {
                 found
                     .iter()
                     .zip(expected)
-                    .for_each(|(found, expected)| assert_eq!(found, expected, "{user:?}"));
+                    .for_each(|(found, expected)| assert_eq!(found, expected, "{user:?} {listed}"));
             }
         }
     });

@@ -13,15 +13,6 @@ use bonsaidb_local::Database;
 use super::super::fixture::{self, fails};
 use super::*;
 
-fn soup(public: bool) -> Recipe {
-    Recipe {
-        title: "soup".into(),
-        author: ANN,
-        public,
-        ..Recipe::default()
-    }
-}
-
 fn publish(db: &Database, public: bool) {
     assert_eq!(
         Recipe::find(db).update(|r| r.public.set(public)).unwrap(),
@@ -109,27 +100,7 @@ fn a_closure_runs_again_if_a_parent_was_hidden_meanwhile() -> Result<()> {
 }
 
 #[test]
-fn many_parents_need_a_condition_or_a_join() -> Result<()> {
-    let [db, _, bob, _] = open();
-    Recipe::push_all(vec![soup(true); 10_001], &db)?;
-    comment(1, BOB).push_into(&bob)?;
-    fails(Comment::find(&bob).count(), "must name its parents");
-    assert_eq!(Comment::find(&bob).filter(|c| c.recipe.eq(1)).count()?, 1);
-    assert_eq!(Comment::find(&bob).filter(|c| c.author.eq(BOB)).count()?, 1);
-    assert_eq!(
-        Comment::find(&bob)
-            .filter(|c| c.recipe.author.eq(BOB))
-            .count()?,
-        0
-    );
-    let counts = Recipe::find(&bob)
-        .limit(2)
-        .select(|r| r.referrers::<Comment>(|c| c.recipe).count());
-    assert_eq!(counts.rows()?, [1, 0]);
-    Ok(())
-}
 
-#[test]
 fn a_handle_with_validators_skips_only_the_rules() {
     let [db, _, _, eve] = fixture::open();
     let checked = db.with_validators();
@@ -228,6 +199,7 @@ fn a_user_who_keeps_hiding_parents_fails_no_read() -> Result<()> {
         });
         while !hider.is_finished() {
             assert_eq!(Comment::find(&visitor).count()?, 1);
+            assert_eq!(Comment::search(&visitor, "tasty").count()?, 1);
         }
         Ok(())
     })
