@@ -9,6 +9,7 @@ mod cluster_overload;
 mod command_line;
 #[cfg(unix)] // The page that it generates has the paths and system messages of Unix.
 mod error_messages;
+mod golden;
 mod index_correctness;
 mod indexes;
 mod interface_builders;

@@ -17,6 +17,8 @@ mod control;
 mod epoch;
 mod error;
 mod forwarding;
+#[cfg(test)]
+mod golden;
 mod group;
 mod lease;
 mod lease_duration;

@@ -1,6 +1,6 @@
-//! Golden-file tests: storages of the current format open, keep their data, and accept writes.
+//! Golden-file tests: storages of each format open, keep their data, and accept writes.
 //!
-//! One was closed cleanly, and one has WAL records to replay. [`bonsaidb_testkit::golden`] says how to write them.
+//! One was closed cleanly, and one has WAL records to replay.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -21,7 +21,7 @@ use bonsaidb_core::schema::{
 use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
-use bonsaidb_testkit::golden::{contents, pack, read_or_write, unpack};
+use bonsaidb_testkit::golden::{archives, contents, pack, unpack};
 use serde::{Deserialize, Serialize};
 
 const LIST: BonsaiAction = BonsaiAction::Server(ServerAction::ListDatabases);
@@ -186,7 +186,7 @@ fn fill(storage: &Storage) {
         .set("float", 0.25);
     let notes_and_keys = notes.apply_transaction_with_keys(Transaction::new(), keys);
     notes_and_keys.into_result();
-    let year = SystemTime::UNIX_EPOCH + Duration::from_secs(100 * 365 * 24 * 3_600);
+    let year = SystemTime::UNIX_EPOCH + Duration::from_secs(8_000_000_000);
     let expiring = notes.set_numeric_key("expiring", 1_u64).expire_at(year);
     expiring.execute().into_result();
     notes.compact_key_value_store().unwrap();
@@ -325,9 +325,11 @@ fn check_views(shop: &Database, items: &BTreeMap<u64, Item>) {
 fn check_and_use(folder: &Path) {
     for round in 0..3 {
         let storage = Storage::open(configuration(folder)).unwrap();
+        if round == 0 {
+            check_outcomes(&storage); // Later, housekeeping may remove the old outcome.
+        }
         check(&storage, round);
         check_keys(&storage);
-        check_outcomes(&storage);
         let shop = storage.database::<Shop>("shop").unwrap();
         let taken = Item::insert(&5_000, item(1), &shop).unwrap_err();
         assert!(matches!(taken.error, Error::UniqueKeyViolation { .. }));
@@ -341,9 +343,8 @@ fn check_and_use(folder: &Path) {
     check(&Storage::open(read_only).unwrap(), 3);
 }
 
-pub(crate) fn golden(name: &str, make: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
-    read_or_write(&folder.join(format!("{name}.golden")), make)
+pub(crate) fn golden(name: &str, make: impl FnOnce() -> Vec<u8>) -> Vec<Vec<u8>> {
+    archives(env!("CARGO_MANIFEST_DIR"), name, make)
 }
 
 /// Returns the archive of a closed and a crashed storage.
@@ -377,10 +378,11 @@ fn check_archive(packed: &[u8]) {
 
 #[test]
 fn stored_folders_open_with_their_data() {
-    let packed = golden("storages", make);
-    // The size of a new archive varies, since it has a copy of an open storage.
-    assert!(packed.len() < 400_000, "{} bytes", packed.len());
-    check_archive(&packed);
+    for packed in golden("storages", make) {
+        // The size of a new archive varies, since it has a copy of an open storage.
+        assert!(packed.len() < 400_000, "{} bytes", packed.len());
+        check_archive(&packed);
+    }
 }
 
 #[test]

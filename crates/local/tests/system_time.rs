@@ -64,8 +64,14 @@ fn make() -> Vec<u8> {
 
 #[test]
 fn a_golden_document_is_found_by_the_time_that_was_read_from_it() {
+    for packed in golden("nanoseconds", make) {
+        check(&packed);
+    }
+}
+
+fn check(packed: &[u8]) {
     let folder = tempfile::tempdir().unwrap();
-    unpack(&golden("nanoseconds", make), folder.path());
+    unpack(packed, folder.path());
     let db = open(folder.path());
     let (mut indexed, mut scanned) = (0, 0);
     for event in Event::all(&db).query().unwrap() {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{AccessPolicy, Range, SerializedQueryKey, Sort};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::request::page::{Page, Selection};
 use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::internal::request::query::{
@@ -13,13 +14,37 @@ use bonsaidb_core::internal::request::query::{
 };
 use bonsaidb_core::internal::request::query::{Projection, Query};
 use bonsaidb_core::internal::request::{Request, Response};
+use bonsaidb_core::networking::CURRENT_PROTOCOL_VERSION;
 use bonsaidb_core::schema::{CollectionName, Name, Qualified, ViewName};
 use bonsaidb_core::search::Snippet;
-use bonsaidb_wire::{Connection, Control, Envelope, Fault, Limits, Side, WriteNumber, encode};
+use bonsaidb_testkit::messages::Messages;
+use bonsaidb_wire::{
+    ApiMessage, Connection, Control, Delivery, Envelope, Fault, Health, HttpResponse, Limits,
+    NewSession, Side, Stamp, WriteNumber, encode,
+};
 
 fn hex(bytes: &[u8]) -> String {
     let digits = bytes.iter().map(|byte| format!("{byte:02x}"));
     digits.collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn all_messages_keep_their_golden_layout() {
+    Messages::default()
+        .with::<Envelope<'_>>()
+        .with::<CallerTypes>()
+        .with::<Request>()
+        .with::<Control>()
+        .with::<Response>()
+        .with::<Fault>()
+        .with::<bonsaidb_core::Error>()
+        .with::<NewSession>()
+        .with::<Delivery>()
+        .with::<Stamp>()
+        .with::<ApiMessage>()
+        .with::<HttpResponse>()
+        .with::<Health>()
+        .assert_golden(env!("CARGO_MANIFEST_DIR"), CURRENT_PROTOCOL_VERSION);
 }
 
 #[test]

@@ -1,10 +1,7 @@
 //! Golden files: archives of folders that an earlier build wrote. They show that a format has not changed by accident.
 //!
-//! After a deliberate change, raise [`bonsaidb_store::FORMAT`], and write them again on 64-bit Linux:
-//!
-//! ```sh
-//! WRITE_GOLDEN=1 cargo test -p bonsaidb-local -p bonsaidb-maintenance golden
-//! ```
+//! Each format keeps its own, which never change. "File formats" in `CONTRIBUTING.md` says how to
+//! write those of a new format.
 //!
 //! An archive is a list of files: the length of the name, 2 bytes; the name; the length of the content, 8; then pieces
 //! of the content that are not zeros, each with its offset, 8, and its length, 4; an offset of `ffffffffffffffff` ends
@@ -12,24 +9,41 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use bonsaidb_store::DiskFolder;
+use bonsaidb_store::{DiskFolder, FORMAT};
+
+/// The format of 0.6.0, which is the oldest that must open.
+const FIRST_FORMAT: u32 = 9;
 
 /// Returns the files of a folder on disk, by their relative paths.
 pub fn contents(folder: &Path) -> BTreeMap<String, Vec<u8>> {
     crate::files::contents(&DiskFolder::new(folder))
 }
 
-/// Reads a golden file. With `WRITE_GOLDEN` set, it first replaces the file with the archive that `make` returns.
+/// Returns the path of an archive in the folder of a package.
+pub fn archive_path(package: &str, name: &str, format: u32) -> PathBuf {
+    Path::new(package).join(format!("tests/golden/{name}-{format}.golden"))
+}
+
+/// Reads an archive in each format since 0.6.0.
 ///
-/// The calling test has `golden` in its name, and is the only one with that word that reads this file.
-pub fn read_or_write(path: &Path, make: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
-    if std::env::var_os("WRITE_GOLDEN").is_some() {
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(path, make()).unwrap();
+/// With `WRITE_GOLDEN` set, `make` supplies that of the current format if it is missing. The calling
+/// test has `golden` in its name, and is the only one with that word that reads this archive.
+pub fn archives(package: &str, name: &str, make: impl FnOnce() -> Vec<u8>) -> Vec<Vec<u8>> {
+    let current = archive_path(package, name, FORMAT);
+    if is_writing() && !current.exists() {
+        fs::write(current, make()).unwrap();
     }
-    fs::read(path).unwrap()
+    let read = |format| {
+        let path = archive_path(package, name, format);
+        fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+    };
+    (FIRST_FORMAT..=FORMAT).map(read).collect()
+}
+
+pub(crate) fn is_writing() -> bool {
+    std::env::var_os("WRITE_GOLDEN").is_some()
 }
 
 const PIECE_BYTES: usize = 64;

@@ -9,6 +9,8 @@ pub mod files;
 pub mod golden;
 #[cfg(not(target_family = "wasm"))]
 pub mod hooked;
+#[cfg(all(feature = "messages", not(target_family = "wasm")))]
+pub mod messages;
 #[cfg(not(target_family = "wasm"))]
 pub mod ports;
 #[cfg(not(target_family = "wasm"))]

@@ -27,7 +27,7 @@ fn all<C: SerializedCollection>(db: &Database) -> Vec<(C::PrimaryKey, C::Content
     found.map(|one| (one.header.id, one.contents)).collect()
 }
 
-fn check_documents(db: &Database) {
+pub fn check_documents(db: &Database) {
     let members = [("ada", "Ada"), ("bo", "Bo")]
         .map(|(name, mailbox)| (name.to_owned(), member(name, mailbox)));
     assert_eq!(all::<Member>(db), members);
@@ -62,7 +62,7 @@ fn check_documents(db: &Database) {
     assert_eq!(Loan::search(db, "pines").count().unwrap(), 1);
 }
 
-fn check_keys_and_files(db: &Database) {
+pub fn check_keys_and_files(db: &Database) {
     assert_eq!(db.list_keys("").query().unwrap(), ["theme"]);
     assert_eq!(
         db.get_key("theme").into::<String>().unwrap().unwrap(),
@@ -84,7 +84,7 @@ fn check_keys_and_files(db: &Database) {
     );
 }
 
-fn check_accounts(storage: &Storage, token: &str) {
+pub fn check_accounts(storage: &Storage, token: &str) {
     let log_in = |password: &str| storage.authenticate_with_password("mira", password.into());
     log_in("correct horse").unwrap().list_databases().unwrap();
     assert!(log_in("wrong").is_err());
@@ -96,10 +96,9 @@ fn check_accounts(storage: &Storage, token: &str) {
         otto.unwrap().list_databases(),
         Err(Error::PermissionDenied(_))
     ));
-    assert_eq!(storage.create_user("gone").unwrap(), 5);
 }
 
-fn check_constraints(db: &Database) {
+pub fn check_constraints(db: &Database) {
     assert_eq!(loan("ada", "Oaks", 1).push_into(db).unwrap().header.id, 7);
     let duplicate = member("eve", "ADA").push_into(db).unwrap_err().error;
     assert!(matches!(duplicate, Error::UniqueKeyViolation { .. }));
@@ -135,6 +134,7 @@ fn restore_and_check(folder: &Path, is_encrypted: bool) {
     check_documents(&db);
     check_keys_and_files(&db);
     check_accounts(&storage, &text("token"));
+    assert_eq!(storage.create_user("gone").unwrap(), 5);
     check_constraints(&db);
     assert!(storage.verify().unwrap().is_empty());
 

@@ -61,3 +61,17 @@ pub(super) fn read<'a>(bytes: &mut &'a [u8]) -> io::Result<Option<Frame<'a>>> {
 pub(super) fn violation(text: &'static str) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, text)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::Kind::{Credit, End, Message, Open, Part, Ping, Pong};
+
+    #[test]
+    fn frame_bytes_are_stable() {
+        for (number, kind) in (0..).zip([Open, Part, Message, Credit, End, Ping, Pong]) {
+            let mut sent = Vec::new();
+            super::write(&mut sent, kind, 0x0908, b"a");
+            assert_eq!(sent, [1, 0, number, 8, 9, 0, 0, 0, 0, 0, 0, b'a']);
+        }
+    }
+}

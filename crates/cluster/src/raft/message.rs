@@ -33,7 +33,7 @@ pub(super) fn id_at(position: Position) -> Option<LogId> {
 }
 
 #[derive(Serialize, Deserialize)]
-enum Header {
+pub(super) enum Header {
     Append(Append),
     Vote {
         vote: StoredVote,
@@ -48,7 +48,7 @@ enum Header {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Append {
+pub(super) struct Append {
     leader: StoredVote,
     /// The entry before these.
     previous: Position,

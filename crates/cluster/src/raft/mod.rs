@@ -162,3 +162,12 @@ fn stored_members(stored: Option<bonsaidb_store::Members>) -> io::Result<StoredM
     };
     Ok(StoredMembers::new(log_id(id), decode_members(&members)?))
 }
+
+/// Lists the messages of Raft, for the golden test.
+#[cfg(test)]
+pub(crate) fn messages() -> bonsaidb_testkit::messages::Messages {
+    bonsaidb_testkit::messages::Messages::default()
+        .with::<(message::Header, message::Ack, message::VoteResult)>()
+        .with::<(network::TransferResult, snapshot::SnapshotHeader)>()
+        .with::<StoredConfig>()
+}

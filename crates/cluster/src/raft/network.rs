@@ -228,7 +228,7 @@ impl RaftNetworkV2<Types> for Peer {
 
 /// The response to a leadership transfer.
 #[derive(Serialize, Deserialize)]
-enum TransferResult {
+pub(super) enum TransferResult {
     Accepted,
     /// The expected and the actual vote.
     VoteChanged(StoredVote, StoredVote),

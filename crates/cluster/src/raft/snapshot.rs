@@ -57,7 +57,7 @@ struct Progress {
 
 /// The first message of a transfer.
 #[derive(Serialize, Deserialize)]
-struct SnapshotHeader {
+pub(super) struct SnapshotHeader {
     leader: StoredVote,
     last: (u64, u64),
     sequence: u64,

@@ -146,3 +146,25 @@ impl Display for Process {
             .try_for_each(|program| write!(f, " (`{program}`)"))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::networking::CURRENT_PROTOCOL_VERSION;
+    use bonsaidb_testkit::messages::Messages;
+
+    use super::*;
+    use crate::message_log::Batch;
+    use crate::shared::admission::Join;
+
+    #[test]
+    fn all_messages_keep_their_golden_layout() {
+        let name = format!("shared-{CURRENT_PROTOCOL_VERSION}");
+        Messages::default()
+            .without::<(Request, StorageRequest, Session)>()
+            .with::<Join>()
+            .with::<Process>()
+            .with::<Call>()
+            .with::<Batch>()
+            .assert_golden(env!("CARGO_MANIFEST_DIR"), &name);
+    }
+}

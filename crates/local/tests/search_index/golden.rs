@@ -52,7 +52,9 @@ fn check(packed: &[u8]) {
 
 #[test]
 fn stored_indexes_agree_with_their_documents() {
-    check(&golden("search", make));
+    for packed in golden("search", make) {
+        check(&packed);
+    }
 }
 
 /// The fixture has two segments, deletions, postings of several blocks, and a backlog.

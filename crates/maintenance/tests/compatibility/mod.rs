@@ -1,13 +1,13 @@
 //! Golden-file tests of the promises in `docs/reference/compatibility.md`.
 //!
-//! The archive has the folders that [`make`] writes. [`bonsaidb_testkit::golden`] says how to write it again.
+//! The archive has the folders that [`make`] writes.
 
 mod other_formats;
 mod python_reader;
 mod sample;
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::document::KeyId;
@@ -16,18 +16,18 @@ use bonsaidb_local::config::Builder;
 use bonsaidb_local::vault::LocalVaultKeyStorage;
 use bonsaidb_local::{IncrementalBackups, RestoreOptions, Storage};
 use bonsaidb_testkit::disk::copy_folder;
-use bonsaidb_testkit::golden::{pack, read_or_write, unpack};
+use bonsaidb_testkit::golden::{archive_path, archives, pack, unpack};
 use tempfile::TempDir;
 
 use self::sample::{Library, Loan, check, check_and_use, configuration, fill, open};
 
-fn archive() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/library.golden")
-}
+const PACKAGE: &str = env!("CARGO_MANIFEST_DIR");
 
+/// Unpacks the archive of the current format.
 fn unpacked() -> TempDir {
     let folder = tempfile::tempdir().unwrap();
-    unpack(&fs::read(archive()).unwrap(), folder.path());
+    let archive = archive_path(PACKAGE, "library", bonsaidb_store::FORMAT);
+    unpack(&fs::read(archive).unwrap(), folder.path());
     folder
 }
 
@@ -89,12 +89,11 @@ fn check_all(folder: &Path) {
 
 #[test]
 fn golden_storages_and_backups_are_read_and_continued() {
-    let folder = tempfile::tempdir().unwrap();
-    unpack(
-        &read_or_write(&archive(), || pack(make().path())),
-        folder.path(),
-    );
-    check_all(folder.path());
+    for packed in archives(PACKAGE, "library", || pack(make().path())) {
+        let folder = tempfile::tempdir().unwrap();
+        unpack(&packed, folder.path());
+        check_all(folder.path());
+    }
 }
 
 #[test]
