@@ -344,11 +344,29 @@ fn no_write_succeeds_after_the_folder_has_left() {
         Note.push_into(&db).unwrap();
         change(&path, &aside);
         let error = Note.push_into(&db).unwrap_err().to_string();
-        assert!(error.contains("moved or replaced while in use"), "{error}");
+        assert!(error.contains(" while in use"), "{error}");
         drop(db);
         if index > 1 {
             assert!(Note::get(&1, &open(&aside)).unwrap().is_some());
             assert_eq!(Note::all(&open(&path)).count().unwrap(), 0);
         }
     }
+}
+
+#[test]
+#[cfg(unix)]
+fn a_removed_wal_takes_no_write_and_closing_saves_the_earlier_ones() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut configuration = StorageConfiguration::new(&folder);
+    let db = Database::open::<Note>(configuration.clone()).unwrap();
+    Note.push_into(&db).unwrap();
+    fs::remove_dir_all(folder.path().join("_log")).unwrap();
+    for _ in 0..2 {
+        let error = Note.push_into(&db).unwrap_err().to_string();
+        assert!(error.contains("removed while in use"), "{error}");
+    }
+    drop(db);
+    configuration.accept_missing_log = true;
+    let db = Database::open::<Note>(configuration).unwrap();
+    assert_eq!(Note::all(&db).count().unwrap(), 1);
 }

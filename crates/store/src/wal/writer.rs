@@ -226,6 +226,16 @@ impl Writer {
         group: &[QueuedRecord],
         attempt: &mut WriteAttempt,
     ) -> Result<(), WalError> {
+        if self
+            .current
+            .as_ref()
+            .is_some_and(|segment| segment.file.is_unlinked())
+        {
+            // This must not poison the WAL: only a checkpoint can still save its records.
+            let text = "it was removed while in use: close the storage to save the earlier writes";
+            let failure = self.failed(WRITE, io::Error::new(io::ErrorKind::NotFound, text));
+            return Err(WalError::transient(&failure.cause));
+        }
         if self.is_full() {
             self.begin_segment(attempt)?;
         }
