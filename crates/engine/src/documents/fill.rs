@@ -1,8 +1,8 @@
 //! The state of a *fill*: the migration that stores computed defaults, such as a new UUID, before anything reads them.
 //!
 //! Invariants:
-//! 1. The row `filled/<collection>` of the meta table names a type, and those of its computed defaults that all readable
-//!    documents have. A program with another type deletes the row before it writes.
+//! 1. The row `filled/<collection>` of the meta table names the computed defaults that all documents have, or all that one type can
+//!    read. Before a program writes, it removes from the row what its own type would not keep true.
 //! 2. The documents that other programs send to this one are filled as they are stored, so they leave the row true.
 //! 3. A fill is *due* without that row, if a held type lacks such a field. The collection then serves nothing.
 //! 4. It is also due without the [proof](super::natural_ids) that all documents have their id in the field with `#[generated_id]`.
@@ -144,15 +144,16 @@ fn row_key(collection: &CollectionName) -> Vec<u8> {
 /// The computed defaults that all documents have. A fingerprint alone does not tell them from constant ones.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Filled {
-    writer: Fingerprint,
+    /// Set if documents that this type cannot read may lack them.
+    writer: Option<Fingerprint>,
     /// Each with its version.
     fields: Vec<(u16, String)>,
 }
 
 impl Filled {
-    fn new(own: &DocumentType, fields: &ComputedFields) -> Self {
+    fn new(writer: Option<Fingerprint>, fields: &ComputedFields) -> Self {
         Self {
-            writer: own.fingerprint(),
+            writer,
             fields: fields
                 .paths()
                 .map(|(version, path)| (version, path.clone()))
@@ -179,7 +180,7 @@ impl Filled {
                 .iter()
                 .any(|one| one.0 == version && one.1 == *path)
         };
-        self.writer == own.fingerprint() && fields.paths().all(has)
+        self.writer.is_none_or(|writer| writer == own.fingerprint()) && fields.paths().all(has)
     }
 }
 
@@ -195,9 +196,10 @@ pub(super) fn update(
     if own.version > 1 || own.contents.has_computed() || !rows.has_only(plan, own) {
         let recorded = rows.read_for(plan, own)?;
         let fields = ComputedFields::of(definition, &recorded);
-        let is_filled = stored.as_ref().is_some_and(|row| row.covers(own, &fields))
-            || fields.lacked_by_held(&recorded).is_none();
-        wanted = (is_filled && !fields.0.is_empty()).then(|| Filled::new(own, &fields));
+        let covering = stored.as_ref().filter(|row| row.covers(own, &fields));
+        let writer = covering.map_or_else(|| Some(own.fingerprint()), |row| row.writer);
+        let is_filled = covering.is_some() || fields.lacked_by_held(&recorded).is_none();
+        wanted = (is_filled && !fields.0.is_empty()).then(|| Filled::new(writer, &fields));
     }
     if wanted != stored {
         plan.use_reserve();
@@ -294,9 +296,25 @@ impl Fill {
         self.settled_at.load(Ordering::Acquire) == store.foreign_writes()
     }
 
-    /// Records that all documents have their defaults.
-    pub fn finish(&self, plan: &mut Plan<'_>, collection: &Collection) -> Result<()> {
-        let row = Filled::new(&collection.document_type, &self.fields);
+    /// Records that a document which this program cannot read may lack its defaults.
+    pub fn record_unreadable(plan: &mut Plan<'_>, collection: &Collection) -> Result<()> {
+        let (meta, name) = (collection.meta, &collection.name);
+        let writer = Some(collection.document_type.fingerprint());
+        let row = Filled::read(plan, meta, name).filter(|row| row.writer.is_none());
+        row.map_or(Ok(()), |row| {
+            Filled { writer, ..row }.write(plan, meta, name)
+        })
+    }
+
+    /// Records that all documents have their defaults, or only the readable ones.
+    pub fn finish(
+        &self,
+        plan: &mut Plan<'_>,
+        collection: &Collection,
+        has_read_all: bool,
+    ) -> Result<()> {
+        let writer = (!has_read_all).then(|| collection.document_type.fingerprint());
+        let row = Filled::new(writer, &self.fields);
         row.write(plan, collection.meta, &collection.name)
     }
 }

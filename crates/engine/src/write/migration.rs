@@ -167,8 +167,9 @@ impl CollectionPlanner<'_> {
         }
         let filled = match rewriter.rewrite(contents, &mut BTreeSet::new()) {
             Err(error @ Error::Core(core::Error::NewerDocument(_))) => return Err(error),
-            // A document that does not decode shows no value.
-            filled => filled.unwrap_or_default(),
+            // A document that does not decode shows no value, but may to a later type.
+            Err(_) => return Fill::record_unreadable(plan, self.collection).map(|()| None),
+            Ok(filled) => filled,
         };
         if filled.is_some() {
             self.collection.types.hold(plan, Some(own))?;
@@ -329,7 +330,7 @@ impl Writer {
             .has_names();
         let finished = self.context.store.transact(|plan| {
             if let (MigrationKind::Fill, Some(fill)) = (kind, &collection.fill) {
-                fill.finish(plan, collection)?;
+                fill.finish(plan, collection, step.position.release.is_some())?;
             }
             if let Some(id) = &collection.generated_id
                 && kind != MigrationKind::Requested

@@ -113,6 +113,34 @@ fn a_read_only_storage_refuses_the_collection_until_it_is_filled() {
     assert_eq!(tickets(&read_only().unwrap()), filled);
 }
 
+/// Regression: each later release filled again, so an updated follower served nothing.
+#[test]
+fn a_fill_holds_for_a_later_type_unless_it_has_left_documents() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "orders")]
+    struct Narrow {
+        number: u8,
+        #[serde(default = "next_number")]
+        ticket: u64,
+    }
+    for (last, later, holds) in [(255, 0, true), (256, 0, false), (255, 256, false)] {
+        let folder = tempfile::tempdir().unwrap();
+        store(&folder, 254..last + 1);
+        let db = open::<Narrow>(&folder);
+        let filled = Narrow::get(&1, &db).unwrap().unwrap();
+        Before {
+            number: later,
+            note: String::new(),
+        }
+        .push_into(&db)
+        .unwrap();
+        drop(db);
+        let db = Database::open::<Order>(StorageConfiguration::new(&folder).read_only()).unwrap();
+        let ticket = Order::get(&1, &db).map(|order| order.unwrap().contents.ticket);
+        assert_eq!(ticket.ok(), holds.then_some(filled.contents.ticket));
+    }
+}
+
 #[test]
 fn a_fill_reports_its_progress_before_the_indexes() {
     let folder = tempfile::tempdir().unwrap();
