@@ -170,3 +170,36 @@ fn a_user_stores_no_field_that_the_validator_cannot_see() {
     let error = note.push_into(&db).unwrap_err().error;
     assert!(error.to_string().contains("color"), "{error}");
 }
+
+#[test]
+fn a_newer_program_writes_while_its_new_fields_have_their_defaults() {
+    fn pair() -> Vec<u8> {
+        vec![1, 2]
+    }
+    release!(Tagged {
+        tel: Option<u32>,
+        color: Option<u32>,
+        #[serde(default = "pair")]
+        tags: Vec<u8>,
+    });
+
+    let server = Served::with_rules::<Old>(1);
+    let (user, client) = server.user("ann");
+    let db = client.database::<Tagged>("work").unwrap();
+    let mut note = Tagged {
+        user,
+        tags: pair(),
+        ..Tagged::default()
+    }
+    .push_into(&db)
+    .unwrap();
+    note.contents.views = 1;
+    note.update(&db).unwrap();
+    let stored = Tagged::get(&note.header.id, &db).unwrap().unwrap().contents;
+    assert_eq!((stored.views, stored.tags), (1, pair()));
+    for tags in [Vec::new(), vec![2, 1]] {
+        note.contents.tags = tags;
+        let error = note.update(&db).unwrap_err();
+        assert!(error.to_string().contains("tags"), "{error}");
+    }
+}

@@ -9,7 +9,7 @@ use super::digest::{Digest, hash, of_key};
 use super::hidden_variants::Reader;
 use super::location::Location;
 use super::paths::{absent_at, describes};
-use super::{Keeper, Unknown};
+use super::{IsOmitted, Keeper, Unknown};
 use crate::expr::reflect::absent_option;
 use crate::value::types::{Absent, Change, DocumentType, Name, Others, Step, Type, compare};
 
@@ -60,6 +60,7 @@ pub(super) struct Inputs<'t, 'a> {
     writer: &'a DocumentType,
     pub others: &'a [&'a Type],
     later: &'a [&'a Type],
+    is_omitted: IsOmitted<'a>,
     pub values: Values<'t, 'a>,
     /// The writer's type, if it has read the stored value. Otherwise its description has.
     pub reader: Option<Reader<'a>>,
@@ -77,6 +78,7 @@ impl<'t, 'a> Inputs<'t, 'a> {
             writer: keeper.ty,
             others: keeper.others,
             later: keeper.later,
+            is_omitted: keeper.is_omitted,
             values,
             reader,
             renames: OnceCell::new(),
@@ -293,7 +295,8 @@ impl<'a> Merge<'_, 'a> {
             return false;
         };
         let (path, group) = (location.path_of(name), hash((name, siblings)));
-        if self.is_removed(&path) || !(self.keeps)(group) {
+        if self.is_removed(&path) || !(self.keeps)(group) || (self.inputs.is_omitted)(&path, value)
+        {
             return false;
         }
         if location

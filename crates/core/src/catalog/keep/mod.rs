@@ -19,6 +19,8 @@ mod paths;
 mod probe;
 mod projection;
 
+use std::collections::HashSet;
+
 use bonsaidb_pot::Tree;
 
 use self::hidden_variants::Reader;
@@ -40,7 +42,11 @@ pub struct Keeper<'a> {
     round_trip: RoundTrip<'a>,
     others: &'a [&'a Type],
     later: &'a [&'a Type],
+    is_omitted: IsOmitted<'a>,
 }
+
+/// The test of an unknown field, by its path and its value, whether a merge leaves it out.
+type IsOmitted<'a> = &'a dyn Fn(&str, &Tree<'_>) -> bool;
 
 crate::support::debug_fields!(self => Keeper<'_> { ty: self.ty });
 
@@ -87,6 +93,7 @@ impl<'a> Keeper<'a> {
             round_trip,
             others: &[],
             later: &[],
+            is_omitted: &|_, _| false,
         }
     }
 
@@ -160,6 +167,31 @@ impl<'a> Keeper<'a> {
         let written = (self.round_trip)(stored)?;
         let kept = self.merge(stored, Some(&written), written.clone(), Style::REWRITE);
         Ok(self.or_stored(stored, kept))
+    }
+
+    /// Like [`rewrite`](Self::rewrite), without the unknown fields that have their default in the type that has sent them. The paths of
+    /// `stored` stay, since their default may be a change.
+    ///
+    /// # Errors
+    ///
+    /// Those of the round trip.
+    #[inline]
+    pub fn without_defaults(
+        &self,
+        submitted: &[u8],
+        sender: &Type,
+        stored: &[Unknown],
+    ) -> Result<Vec<u8>> {
+        let stored: HashSet<_> = stored.iter().map(|one| &*one.path).collect();
+        let is_omitted = &|path: &str, value: &Tree<'_>| {
+            !stored.contains(path) && paths::is_default(sender, path, value)
+        };
+        Ok(Keeper {
+            is_omitted,
+            ..*self
+        }
+        .rewrite(submitted)?
+        .contents)
     }
 
     /// A document of an earlier version is converted even if no value changes.

@@ -1,7 +1,10 @@
 //! The lookup of a path, as `removed` spells it, in a description.
 
+use bonsaidb_pot::{Tree, Value};
+
 use crate::expr::evaluate::edit_distance;
 use crate::value::types::{Absent, Name, Others, Tagging, Type};
+use crate::value::unordered_hash::{of_order, of_value};
 
 /// Whether a type lists the field or variant at `path`. An opaque part lists none.
 pub fn describes(ty: &Type, path: &str) -> bool {
@@ -36,6 +39,17 @@ pub(super) fn absent_at(ty: &Type, path: &str) -> Option<Absent> {
             absent_at(one, path)
         }
         _ => None,
+    }
+}
+
+/// Whether a type reads this value if the field at `path` is absent. In an opaque part, that is assumed of `None`.
+#[inline]
+pub(super) fn is_default(ty: &Type, path: &str, value: &Tree<'_>) -> bool {
+    match absent_at(ty, path) {
+        Some(Absent::Constant(Some(hash))) => Value::from_slice(&value.to_vec())
+            .is_ok_and(|value| of_value(&value).wrapping_add(of_order(&[&value])) == hash),
+        None | Some(Absent::Constant(None)) => value.is_none(),
+        _ => false,
     }
 }
 

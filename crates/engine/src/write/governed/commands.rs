@@ -258,13 +258,22 @@ fn rewrite(
         let row = writes.read_existing(plan, id)?;
         writes.check_replacement(plan, id, &row, submitted)?;
     }
-    let unknown = unknown_to_program(writes, plan, submitted)?;
-    if unknown.is_empty() {
+    if unknown_to_program(writes, plan, submitted)?.is_empty() {
         return Ok(contents.into());
     }
-    // No rule or validator sees these fields, so a session may only leave them as they are.
+    // No rule or validator sees these fields, so a session may only leave them as they are. A newer program also sends the
+    // defaults of its new fields, which need not be stored.
     let stored = old.and_then(|old| unknown_to_program(writes, plan, old).ok());
-    let mut stored = stored.iter().flatten();
+    let stored = stored.unwrap_or_default();
+    let (own, recorded) = (
+        &writes.collection.document_type,
+        writes.collection.recorded_types(plan)?,
+    );
+    let sender = &writes.writer.unwrap_or(own).contents;
+    let submitted = &writes.with_keeper(&recorded, own, |keeper| {
+        keeper.without_defaults(submitted, sender, &stored)
+    })?;
+    let (unknown, mut stored) = (unknown_to_program(writes, plan, submitted)?, stored.iter());
     if let Some(new) = unknown
         .iter()
         .find(|one| !stored.any(|stored| stored == *one))
