@@ -60,6 +60,8 @@ pub enum SchemaChangeKind {
     UnknownStep(String),
     /// The schema names a collection that was renamed, or both collections of a pending rename have documents.
     RefusedRename,
+    /// This is the first program with this version. Older ones cannot read the documents that it writes.
+    NewVersion(u16),
 }
 
 /// The effect of a [`SchemaChange`], from the most to the least serious.

@@ -168,7 +168,7 @@ rows! {
     merged "merged": { x: Two = Two::Open } => { x: Merged = Merged::Done },
         |one| one.x.eq(Two::Open), ["", "... .. 2", "... .. N", "... .. N"];
     version "version": { x: u8 = 1 } => [previous = [Old]] { x: u8 = 100 },
-        |one| one.x.eq(1), ["", ".E. -- 2", "... EN E", ".E. -- E"];
+        |one| one.x.eq(1), ["Information", ".E. -- 2", "... EN E", ".E. -- E"];
 }
 
 impl From<version::Old> for version::New {

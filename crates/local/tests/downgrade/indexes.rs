@@ -140,7 +140,10 @@ fn tracker() -> tempfile::TempDir {
 #[test]
 fn an_older_program_lists_what_it_does_not_know() {
     let folder = tracker();
-    assert_eq!(unknown(&open::<versioned::Tracker>(&folder)), []);
+    assert_eq!(
+        unknown(&open::<versioned::Tracker>(&folder)),
+        [Kind::NewVersion(2)]
+    );
     let mut expected = vec![Kind::NewerVersion(2), Kind::UnknownCollection];
     let schematic = versioned::Tracker::schematic().unwrap();
     expected.extend(

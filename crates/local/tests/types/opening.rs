@@ -354,7 +354,8 @@ fn an_earlier_version_is_compared_with_its_own_type() {
     struct Retired {}
 
     let folder = written_by::<Tel>();
-    expect(&changes::<AfterTel>(&folder), &[]);
+    let upgraded = [("", Kind::NewVersion(2), Consequence::Information)];
+    expect(&changes::<AfterTel>(&folder), &upgraded);
     let refused = [("tel", Kind::FieldRenamed, Refused)];
     expect(&changes::<AfterPhone>(&folder), &refused);
     let retired = [("", Kind::RetiredVersion(1), Unreadable)];
@@ -362,7 +363,7 @@ fn an_earlier_version_is_compared_with_its_own_type() {
 
     let folder = written_by::<Tel>();
     write::<OtherPhone>(&folder);
-    expect(&changes::<AfterOther>(&folder), &[]);
+    expect(&changes::<AfterOther>(&folder), &upgraded);
 }
 
 #[test]

@@ -75,6 +75,20 @@ pub fn compare_collection(
     if !stored.has_documents {
         return;
     }
+    if newest.max(1) < definition.version {
+        let text = format!(
+            "it gets version {}. Older programs cannot read such documents, so the first write \
+             prevents a rollback",
+            definition.version
+        );
+        let kind = Kind::NewVersion(definition.version);
+        changes.push(SchemaChange::new(
+            name,
+            kind,
+            Consequence::Information,
+            text,
+        ));
+    }
     if let Some(former) = changed_key(stored, definition) {
         let text = format!(
             "its ids have the type {former}, not {}: keep the former type, or give the collection \
