@@ -88,7 +88,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads this node's replica, and returns it with the output. Returns `None` if the node has none.
+    /// Reads this node's replica, and returns it with the output. Returns `None` if the node has none that can serve the session.
     pub async fn read_local(
         &self,
         read: &ReplicaRead,
@@ -98,6 +98,14 @@ impl<'a> Reader<'a> {
         let mut prepared = None;
         loop {
             let before = self.local.access().engine.newest();
+            if before.lacks_rule_indexes()
+                && self
+                    .local
+                    .actor_for_peer()
+                    .is_some_and(|actor| !actor.is_operator)
+            {
+                return Ok(None);
+            }
             // The lease covers `_admin`, unless a level is given.
             if (name != ADMIN_DATABASE_NAME || context.level.is_some())
                 && !without_worker(self.peers.catch_up(name, &context, until)).await?

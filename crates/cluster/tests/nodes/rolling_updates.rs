@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use bonsaidb_cluster::Mode;
 use bonsaidb_core::Error;
+use bonsaidb_core::access::{Audience, statements};
 use bonsaidb_core::connection::{Connection, ReadLevel, StorageConnection};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::find::{Findable, UpdateFields};
@@ -154,4 +155,56 @@ fn an_old_leader_is_named_when_it_cannot_index_a_new_version() {
     assert!(refused.to_string().contains("by the leader"), "{refused}");
     run(machines[0].node().promote(machines[1].node().id())).unwrap();
     wait(|| Second { number: 1 }.push_into(&new));
+}
+
+/// Regression: such a follower lacks the index of the grant, and refused all reads of users.
+#[test]
+fn a_follower_with_another_type_in_a_grant_serves_users() -> Result<(), Error> {
+    macro_rules! release {
+        ($site:ident, $post:ident, $reply:ident, $status:ident { $($variant:ident),* }) => {
+            #[derive(Clone, Debug, Serialize, Deserialize, bonsaidb_core::key::Key)]
+            enum $status { $($variant),* }
+
+            #[derive(Debug, Serialize, Deserialize, Collection)]
+            #[collection(name = "posts")]
+            #[access(read = anyone.when(status == $status::Public))]
+            struct $post { status: $status }
+
+            #[derive(Debug, Serialize, Deserialize, Collection)]
+            #[collection(name = "replies")]
+            #[access(read = parent(post))]
+            struct $reply { #[references(on_delete = cascade)] post: Ref<$post> }
+
+            #[derive(Schema)]
+            #[schema(name = "site", collections = [$post, $reply])]
+            struct $site;
+        };
+    }
+    release!(OldSite, OldPost, OldReply, Two { Draft, Public });
+    release!(
+        Site,
+        Post,
+        Reply,
+        Three {
+            Draft,
+            Public,
+            Sold
+        }
+    );
+
+    let (_machines, [leader, follower]) = pair::<OldSite, Site>();
+    OldPost::push_all(
+        [Two::Public, Two::Draft].map(|status| OldPost { status }),
+        &leader,
+    )?;
+    let permissions = statements(follower.schematic(), "people", Audience::Anonymous);
+    let visitor = follower
+        .with_effective_permissions(permissions.into())
+        .unwrap();
+    assert!(Post::get(&1, &visitor)?.is_some() && Post::get(&2, &visitor)?.is_none());
+    let (mut replies, timeout) = (Reply::find(&visitor).watch(), Duration::from_secs(60));
+    assert!(replies.next_timeout(timeout)?.unwrap().is_empty());
+    OldReply::push_all([1, 2].map(Ref::new).map(|post| OldReply { post }), &leader)?;
+    assert_eq!(replies.next_timeout(timeout)?.unwrap().len(), 1);
+    Ok(())
 }

@@ -298,14 +298,22 @@ impl Engine {
             .ok_or_else(|| Error::from(not_found()))?;
         self.check_renamed(&name.collection)?;
         encryption::check_key(&view.encryption_key)?;
-        if self.store.is_replicated() && !self.options.read_only && view.tables().is_err() {
-            let text = format!(
-                "the program of the leader lacks view `{name}`, or has another version of it or \
-                 of its documents: run the same program on every node"
-            );
-            return Err(core::Error::unavailable(text).into());
-        }
+        view.check_replicated(self)?;
         Ok(view)
+    }
+
+    /// Whether it follows a leader whose program has other indexes than those that its own access rules may need.
+    #[cfg(feature = "access")]
+    pub fn lacks_rule_indexes(&self) -> bool {
+        self.is_follower()
+            && self.views.values().any(|view| {
+                let name = &view.name.collection;
+                view.policy.is_eager()
+                    && view.tables().is_err()
+                    && (self.schematic.rules(name).is_some()
+                        || self.schematic.membership(name).is_some())
+            })
+            && !self.is_outdated()
     }
 
     /// Plans a query by filter, and takes its snapshot.

@@ -92,7 +92,10 @@ pub(super) fn choose(
             let mut own = views
                 .values()
                 .filter(|view| bound.is_scoped() && view.name.collection == bound.query.collection);
-            own.try_for_each(|view| view.tables().map(drop))?;
+            own.try_for_each(|view| {
+                view.check_replicated(context)
+                    .and_then(|()| view.tables().map(drop))
+            })?;
             return Err(unusable.unwrap_or_else(|| scan_refused(context, bound)));
         }
         match chooser
@@ -128,6 +131,11 @@ impl<'a> Chooser<'a> {
                 continue;
             };
             if definition.is_expiry() && !may_use_expiry(context, bound, view, definition) {
+                continue;
+            }
+            // One hidden document could have any number of entries.
+            let mut columns = definition.columns.iter();
+            if bound.tests_parents() && columns.any(|one| one.entries == Entries::EachElement) {
                 continue;
             }
             let bind = |filter| {

@@ -264,6 +264,19 @@ impl ViewIndex {
         Ok(self.rebuilt.lock().last().copied().unwrap_or(first))
     }
 
+    /// Fails if a replica lacks its tables, which only the leader can create.
+    pub(crate) fn check_replicated(&self, context: &Context) -> Result<()> {
+        if context.store.is_replicated() && !context.options.read_only && self.tables.is_none() {
+            let text = format!(
+                "the program of the leader lacks view `{}`, or has another version of it or of \
+                 its documents: run the same program on every node",
+                self.name
+            );
+            return Err(bonsaidb_core::Error::unavailable(text).into());
+        }
+        Ok(())
+    }
+
     /// Returns the oldest generation of tables that exists. A newer one is still being built.
     pub(super) fn tables_where(&self, exists: impl Fn(TableId) -> bool) -> Result<Tables> {
         let first = self

@@ -128,6 +128,7 @@ impl Writer {
     /// Builds the indexes of the rules if necessary, and returns the rights of an actor.
     pub(crate) fn rights<'a>(&'a self, actor: &'a Actor) -> Result<Rights<'a>> {
         for view in self.rule_indexes.all() {
+            view.check_replicated(&self.context)?;
             view.build(&self.context)?;
         }
         Ok(self.rights_of(actor))
