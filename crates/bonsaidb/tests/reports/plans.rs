@@ -3,7 +3,7 @@
 use bonsaidb::core::find::Explanation;
 use bonsaidb::prelude::*;
 
-use super::club::{Booking, Club, Member, Result, booking, fails_with, large, member};
+use super::club::{Booking, Club, Member, Result, booking, fails_with, in_memory, large, member};
 
 #[track_caller]
 fn check(plan: &Explanation, step: &str, documents_max: u64) {
@@ -89,5 +89,17 @@ fn the_documents_that_an_index_lacks_are_not_read_for_each_lookup() -> Result {
         count(&Database::open::<Club>(configuration().read_only())?)?,
         100
     );
+    Ok(())
+}
+
+#[test]
+fn a_join_starts_from_thousands_of_targets_if_it_has_far_more_rows() -> Result {
+    let db = Database::open::<Club>(in_memory())?;
+    Member::push_all((0..4_200).map(|n| member(&n.to_string())), &db)?;
+    Booking::push_all((0..33_000).map(|n| booking(1_000.min(n + 800), 1)), &db)?;
+    let plan = Booking::find(&db)
+        .filter(|b| b.member.name.lt("999"))
+        .explain()?;
+    check(&plan, "start from `private.members`", 12_000);
     Ok(())
 }

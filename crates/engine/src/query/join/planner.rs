@@ -34,7 +34,11 @@ use crate::{Result, user_code};
 /// The most ids that a probe passes on.
 pub(super) const IDS_MAX: usize = 4_096;
 
-/// The same for a plan that ends at its limit. With more, it will soon have enough rows.
+/// That limit doubles up to this one, as long as the plan has so many rows for each id.
+const MANY_IDS_MAX: usize = 32_768;
+const ROWS_PER_ID: usize = 8;
+
+/// The limit for a plan that ends early. With more, it will soon have enough rows.
 const LIMITED_IDS_MAX: usize = 256;
 
 /// The number of rows of a plan up to which no probe is worth its cost, and the factor by which the budget of a probe grows.
@@ -265,7 +269,7 @@ impl Planner<'_> {
         mut probe: Prepared,
         field: &Path,
         choice: Option<&Choice>,
-        ids_max: usize,
+        mut ids_max: usize,
     ) -> Result<Option<BTreeSet<Vec<u8>>>> {
         let (keys, overlay) = (
             [column(&probe.bound, field)?],
@@ -287,6 +291,13 @@ impl Planner<'_> {
             let mut matches = Matches::open(&execution, wanted)?;
             let read = matches.visit(&execution, wanted, u64::MAX, &mut |_, row| {
                 ids.extend(keys[0].bare_key(&row.keys[0]).map(<[u8]>::to_vec));
+                if ids.len() > ids_max
+                    && (IDS_MAX..MANY_IDS_MAX).contains(&ids_max)
+                    && choice.is_some()
+                    && has_more_rows(choice, (ROWS_PER_ID * ids_max) as u64)?
+                {
+                    ids_max *= 2;
+                }
                 Ok(continue_if(ids.len() <= ids_max))
             });
             let counters @ Counters { is_over_budget, .. } = matches.reader.counters;
