@@ -23,7 +23,7 @@ use super::{Access, Policy};
 use crate::changes::Topic;
 use crate::limits::{Budget, PageCapacity};
 use crate::query::scope::{Reach, all_of, confine, unknown_scope};
-use crate::rules::{Actor, Rights, State, confine_view_query, unconfinable_view};
+use crate::rules::{Actor, Rights, State, confine_view_query, parent_grants, unconfinable_view};
 use crate::{Cursor, Error, Result};
 
 pub(super) struct Restricted<'a> {
@@ -255,7 +255,7 @@ impl<'a> Restricted<'a> {
     fn view<T>(&self, query: &ViewQuery, read: &dyn Fn(ViewQuery) -> Result<T>) -> Result<T> {
         let (engine, collection) = (self.access.engine, &query.view.collection);
         let rules = self.rights.check_read(collection, DocumentAction::List)?;
-        if rules.is_some_and(|rules| rules.parent().is_some()) {
+        if rules.is_some_and(|rules| parent_grants(rules).next().is_some()) {
             return Err(unconfinable_view(query).into());
         }
         self.find_stable(

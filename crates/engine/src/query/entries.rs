@@ -193,7 +193,7 @@ impl Run {
         let Some(mut range) = self.ranges.pop_front().filter(|_| table.id != ABSENT) else {
             return Ok(0);
         };
-        // The entry of a hidden document is not counted, and ends no batch.
+        // The entry of a hidden document is not counted, and splits no ties.
         let tests_parents = execution.bound.tests_parents();
         let is_visible =
             |id: &[u8]| Ok::<_, Error>(!execution.is_unindexed(id) && execution.is_visible(id)?);
@@ -228,6 +228,7 @@ impl Run {
                     None => Ok(row),
                 };
                 if tests_parents
+                    && (reverses || read < count)
                     && let Ok(id) = id
                     && !is_visible(id)?
                 {

@@ -68,7 +68,12 @@ pub(super) fn candidates(bound: &BoundQuery, indexes: &[IndexInfo<'_>]) -> Vec<P
     let mut planner = Planner {
         bound,
         indexes,
-        branches_left: BRANCHES_MAX,
+        // A union could pass a hidden document so often that the time would reveal it.
+        branches_left: if bound.tests_parents() {
+            0
+        } else {
+            BRANCHES_MAX
+        },
         repeated_left: REPEATED_BYTES_MAX,
         required: bound.is_scoped().into(),
     };
@@ -324,7 +329,7 @@ impl Plan {
             .fold(usize::MAX, usize::min)
     }
 
-    /// Whether the plan may read the whole collection for a small result. What strangers publish must not decide that.
+    /// Whether the plan may read the whole collection for a small result. What other users publish must not decide that.
     pub fn is_scan(&self, bound: &BoundQuery) -> bool {
         let returns_all_it_reads = bound.conjuncts().is_empty()
             && self.strategy >= Strategy::Incremental(0)

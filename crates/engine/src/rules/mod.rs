@@ -25,4 +25,5 @@ pub(crate) use memberships::MembershipView;
 pub use memberships::{Membership, MembershipIndex};
 pub(crate) use rights::{Rights, RuleIndexes};
 
+pub(crate) use scopes::parent_grants;
 pub(crate) use view_keys::{confine_view_query, unconfinable_view};

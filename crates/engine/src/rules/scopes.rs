@@ -1,7 +1,7 @@
 //! The [`Scopes`] of a read: one branch for each grant of `read`, with the keys that hold for the actor.
 //!
 //! The keys of `parent(..)` are the visible ones among the parents that a query names. If it names none, they are listed.
-//! Strangers decide how many there are, so beyond a limit the query tests the parent of each child.
+//! Other users decide how many there are, so beyond a limit the query tests the parent of each child.
 
 use std::collections::BTreeSet;
 use std::ops::Bound::Unbounded;
@@ -381,7 +381,8 @@ impl<'a> Rights<'a> {
     }
 }
 
-fn parent_grants(rules: &Rules) -> impl Iterator<Item = &Grant> {
+/// Returns the grants `parent(..)` of `read`.
+pub fn parent_grants(rules: &Rules) -> impl Iterator<Item = &Grant> {
     rules
         .read
         .iter()

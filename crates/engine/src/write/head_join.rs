@@ -20,6 +20,8 @@ use crate::{Error, Result};
 pub(super) struct HeadJoin {
     query: PinnedQuery,
     pinned: Pinned,
+    /// The collections that the request names. Writes to the parents of access rules must not starve it.
+    guarded: Vec<CollectionName>,
 }
 
 impl HeadJoin {
@@ -32,6 +34,7 @@ impl HeadJoin {
         let query = PinnedQuery::new(query, Output::Rows(Projection::Fields(inputs)))?;
         Ok(Box::new(Self {
             pinned: query.pin(&writer.context, &writer.views)?,
+            guarded: query.collections.iter().cloned().collect(),
             query,
         }))
     }
@@ -47,7 +50,10 @@ impl HeadJoin {
             self.query.confine(&|reach| hook.scopes(plan, reach))?;
         }
         for name in &self.query.collections {
-            let delta = guarded_changes(writer, name, &self.pinned.documents, plan)?;
+            if self.guarded.contains(name) {
+                plan.guard_range(writer.context.collection(name)?.documents, ALL_KEYS);
+            }
+            let delta = changes_since(writer, name, &self.pinned.documents, plan)?;
             planner
                 .work
                 .spend_rows(&writer.context, delta.len() as u64)?;
@@ -77,15 +83,14 @@ impl HeadJoin {
     }
 }
 
-/// Returns the changes of a collection from a snapshot to a plan. A concurrent write to it causes another plan.
-pub(super) fn guarded_changes(
+/// Returns the changes of a collection from a snapshot to a plan.
+pub(super) fn changes_since(
     writer: &Writer,
     name: &CollectionName,
     snapshot: &Snapshot,
-    plan: &mut Plan<'_>,
+    plan: &Plan<'_>,
 ) -> Result<Delta> {
     let (collection, mut delta) = (writer.context.collection(name)?, Delta::default());
-    plan.guard_range(collection.documents, ALL_KEYS);
     for id in changed_ids(&writer.context, collection, snapshot, plan)? {
         let document = collection.read_live(plan, &id)?;
         delta.push(id, document, true);

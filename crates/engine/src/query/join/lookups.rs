@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bonsaidb_core as core;
-use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::error::display;
 use bonsaidb_core::internal::expr::evaluate::{Contents, Related};
 use bonsaidb_core::internal::expr::syntax::Referrers;
@@ -68,6 +68,20 @@ impl Joins {
         Ok(is_found)
     }
 
+    /// Returns the uncommitted version of a document, which may be its deletion.
+    #[allow(clippy::option_option)]
+    fn written(
+        &self,
+        name: &CollectionName,
+        id: &[u8],
+        writes: Writes,
+    ) -> Option<Option<OwnedDocument>> {
+        lock(self.deltas.as_ref()?)
+            .get(name)?
+            .last(id, writes)
+            .cloned()
+    }
+
     /// Reads the snapshot, with uncommitted writes on top.
     fn visit_visible(
         &self,
@@ -103,11 +117,7 @@ impl Joins {
                 Ok(())
             }
         };
-        let written = self
-            .deltas
-            .as_ref()
-            .and_then(|all| lock(all).get(&collection.name)?.last(id, writes).cloned());
-        match written {
+        match self.written(&collection.name, id, writes) {
             Some(Some(document)) => admit(
                 Stored::Overlay(&document),
                 expired.map_or(Ok(false), |all| all.covers(&document))?,
@@ -195,8 +205,18 @@ impl Execution<'_> {
     /// Whether the query may see a document of its collection, if it [tests parents](crate::query::bind::BoundQuery::tests_parents).
     pub(in crate::query) fn is_visible(&self, id: &[u8]) -> Result<bool> {
         let (joins, name) = (self.joins()?, &self.collection.name);
+        // Without the overlay the query would read the stored version, which a write must not vouch for.
+        if joins.written(name, id, Writes::All).is_some()
+            && !self.overlay.contains_key(&DocumentId::try_from(id)?)
+        {
+            return Ok(false);
+        }
+        let is_unreadable = |error: &Error| {
+            error.is_damaged_data()
+                || matches!(error, Error::Core(error) if error.is_serialization())
+        };
         match joins.is_visible(self.collection, id, Writes::All) {
-            Err(error) if !error.is_damaged_data() => Err(error),
+            Err(error) if !is_unreadable(&error) => Err(error),
             Err(_) if !self.bound.query.skip_unreadable => Err(unknown_scope(name)),
             Ok(true) => Ok(true),
             _ => joins.pass_hidden(self.context, name).map(|()| false),

@@ -90,6 +90,8 @@ impl Reference {
                 scope.is_none() || !is_in_transaction,
             )
         });
+        // Each lookup would pass the hidden referrers again.
+        let direct = direct.filter(|_| parent.is_none() || is_to_parent);
         let mut is_direct = direct.is_some() || *field == [Segment::Id];
         if !is_direct && scope.is_none() {
             return Err(core::Error::invalid_request(format!(

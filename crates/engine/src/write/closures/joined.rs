@@ -7,7 +7,7 @@ use bonsaidb_core::document::{Header, Revision};
 use bonsaidb_core::internal::request::query::Partial;
 use bonsaidb_core::internal::request::write::reads::{QueryRead, ReadValue};
 use bonsaidb_core::serialization::to_vec;
-use bonsaidb_store::Plan;
+use bonsaidb_store::{ALL_KEYS, Plan};
 
 use super::ReadRules;
 use super::attempt::Attempt;
@@ -17,7 +17,7 @@ use crate::query::{Deltas, PinnedQuery, STEP_ROWS_MIN};
 use crate::sync::lock;
 use crate::views::Expired;
 use crate::write::Writer;
-use crate::write::head_join::guarded_changes;
+use crate::write::head_join::changes_since;
 use crate::write::head_query::conflict;
 use crate::write::hook::Hook;
 use crate::write::work::Work;
@@ -117,7 +117,8 @@ impl Attempt {
                 let (has_changed, copied) = match &mut states[position] {
                     Some(known) => known,
                     new => {
-                        *delta = guarded_changes(writer, &part.name, &pinned.documents, plan)?;
+                        plan.guard_range(part.table, ALL_KEYS);
+                        *delta = changes_since(writer, &part.name, &pinned.documents, plan)?;
                         let has_expired =
                             Expired::find(context.collection(&part.name)?, plan)?.is_some();
                         new.insert((delta.len() > 0 || has_expired, 0))

@@ -104,3 +104,40 @@ fn hidden_children_have_a_budget_of_their_own() -> Result<()> {
     );
     Ok(())
 }
+
+#[test]
+fn an_own_write_does_not_reveal_the_document_that_it_replaces() -> Result<()> {
+    let [_, _, _, visitor] = site(2)?;
+    let forged = visitor.transact(|tx| {
+        Comment {
+            text: "zesty".into(),
+            ..comment(2, BOB)
+        }
+        .overwrite_into(&1, tx)?;
+        assert_eq!(Comment::find(tx).filter(|c| c.text.lt("z")).count()?, 1);
+        Ok::<_, Error>(())
+    });
+    assert!(forged.is_err());
+    Ok(())
+}
+
+#[test]
+fn no_filter_passes_a_hidden_child_many_times() -> Result<()> {
+    let [db, _, bob, _] = site(2)?;
+    Comment::push_all(
+        vec![
+            Comment {
+                text: "secret".into(),
+                ..comment(1, ANN)
+            };
+            150
+        ],
+        &db,
+    )?;
+    let guesses = Comment::find(&bob).filter(|c| {
+        let guess = |state: &str| c.text.starts_with("sec") & c.state.ne(state);
+        guess("a") | guess("b") | guess("c")
+    });
+    assert_eq!(guesses.scan_budget(9).count()?, 0);
+    Ok(())
+}
