@@ -4,6 +4,7 @@ mod accounts;
 mod databases;
 mod documents;
 mod search;
+mod shared;
 mod transfer;
 mod usage;
 
