@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
+use super::users::Comment;
+
 /// The statuses of all releases, in the order of the latest.
 pub const STATUSES: [&str; 4] = ["Done", "Spam", "Waiting", "Open"];
 pub const WORDS: [&str; 3] = ["printer", "network", "invoice"];
@@ -54,6 +56,16 @@ pub enum Call {
     /// Reads the page after a token, in the order of the statuses.
     Page(Option<String>),
     Migrate,
+    Comment(u64, Comment),
+    DeleteComment(u64),
+    ListComments,
+    /// Lists the comments on the tickets with a status. It and the next four follow a reference.
+    CommentsByStatus(&'static str),
+    CommentsByPhone(u32),
+    CommentsDearerThan(u32),
+    /// Lists the tickets of a team, by its name.
+    FindByTeam(u64),
+    FindCommented,
 }
 
 /// The form of an upsert or a get-or-insert.
@@ -90,11 +102,14 @@ impl Call {
         text.split('(').next().unwrap().to_owned()
     }
 
-    /// Returns the calls that an upsert or a get-or-insert resembles. It may be refused for their reasons.
+    /// Returns the calls that an upsert, a get-or-insert or a path resembles. It may be refused for their reasons.
     pub fn parts(&self) -> Vec<Self> {
         let (id, way, replaces) = match *self {
             Self::Upsert(id, _, way) | Self::UpsertNew(id, _, way) => (id, way, true),
             Self::GetOrInsert(id, _, way) | Self::InsertMissing(id, _, way) => (id, way, false),
+            Self::CommentsByPhone(number) => return vec![Self::FindByPhone(number)],
+            Self::CommentsByStatus(status) => return vec![Self::Raise(status, 0)],
+            Self::FindByTeam(team) => return vec![Self::ReplaceTeam(team)],
             _ => return Vec::new(),
         };
         let parts = [

@@ -7,6 +7,7 @@ use super::calls::{Call, Edit, STATUSES, WORDS, Way};
 use super::history::History;
 use super::model::{EXPIRY, FUTURE, PAST, Ticket, WAITING, note_as_seen_by, unit};
 use super::releases::BUSY_TEAMS;
+use super::users::{Comment, USERS};
 
 /// The number of tickets from which inserts are rare. Each step reads all of them.
 const TICKETS_TARGET: usize = 12;
@@ -32,7 +33,10 @@ impl History<'_> {
         if ids.len() < 4 || self.random.chance(percent) {
             return self.insert(caller);
         }
-        let id = self.pick(&ids);
+        let own = self.model.ids(|ticket| Some(ticket.user) == self.user);
+        let is_own = !own.is_empty() && self.random.chance(50);
+        let id = self.pick(if is_own { &own } else { &ids });
+        let comments: Vec<_> = self.model.comments.keys().copied().collect();
         let (ticket, status) = (self.model.tickets[&id].0.clone(), self.status(caller));
         let title = if self.random.chance(35) {
             ticket.title
@@ -45,7 +49,7 @@ impl History<'_> {
             _ => Edit::Title(title.clone()),
         };
         let euro = u32::try_from(100 / unit(caller)).unwrap();
-        match self.below(49) {
+        match self.below(67) {
             0..3 => Call::Get(id),
             3..7 => Call::Overwrite(id, self.ticket(id, caller)),
             7..10 => Call::Update(id, edit),
@@ -70,8 +74,28 @@ impl History<'_> {
             39..44 => Call::Upsert(id, self.ticket_with_code(id, caller), self.way()),
             44..47 => Call::GetOrInsert(id, self.ticket_with_code(id, caller), self.way()),
             47 => Call::DeleteById(id),
-            _ => Call::Migrate,
+            48 => Call::Migrate,
+            49 | 50 => Call::ListComments,
+            51 | 52 => Call::CommentsByStatus(status),
+            53 => Call::CommentsByPhone(self.below(3)),
+            54 => Call::CommentsDearerThan(40 * euro),
+            55 => Call::FindByTeam(ticket.team),
+            56 => Call::FindCommented,
+            57..60 if !comments.is_empty() => Call::DeleteComment(self.pick(&comments)),
+            _ => self.comment(id),
         }
+    }
+
+    fn comment(&mut self, ticket: u64) -> Call {
+        self.last_id += 1;
+        let author = self.author();
+        Call::Comment(self.last_id, Comment { ticket, author })
+    }
+
+    /// Picks the user that a document names. A few are forged.
+    fn author(&mut self) -> u64 {
+        let any = self.pick(&USERS);
+        self.user.filter(|_| self.random.chance(80)).unwrap_or(any)
     }
 
     fn way(&mut self) -> Way {
@@ -84,7 +108,12 @@ impl History<'_> {
     /// Returns new values for a ticket, with the code that it has.
     fn ticket_with_code(&mut self, id: u64, release: usize) -> Json {
         let mut json = self.ticket(id, release);
-        json["code"] = json!(self.model.tickets[&id].0.code);
+        let stored = &self.model.tickets[&id].0;
+        json["code"] = json!(stored.code);
+        // An expired ticket may share the code of a hidden one, so it would be inserted.
+        if release >= EXPIRY && self.user.is_some_and(|user| !stored.is_visible_to(user)) {
+            json["until"] = Json::Null;
+        }
         json
     }
 
@@ -149,6 +178,7 @@ impl History<'_> {
             cents: 100 * euros,
             minutes: self.below(500).into(),
             team: 1 + self.random.number() % BUSY_TEAMS,
+            user: self.author(),
             votes: (0..self.below(6))
                 .map(|n| (format!("user {n}"), json!(n)))
                 .collect(),

@@ -2,24 +2,27 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use bonsaidb::client::{BlockingClient, BlockingRemoteDatabase};
+use bonsaidb::core::Error;
+use bonsaidb::core::connection::IdentityReference;
 use bonsaidb::core::find::LiveQuery;
-use bonsaidb_testkit::disk::{FaultyFolder, Random};
+use bonsaidb::prelude::*;
+use bonsaidb_testkit::disk::Random;
 
 use super::calls::{Answer, Call, Edit};
 use super::model::{CENTS, COLOR, EXPIRY, Model, PHONE, PUBLIC_ID, Position};
 use super::releases::RELEASES;
-use super::site::Site;
+use super::site::{Layout, Machine, Site, TIMEOUT, eventually};
+use super::users::{DOCUMENTS_MAX, Document, USERS, reason_to_refuse_user};
 
-/// The longest wait for a result of a live query that must come.
-const WATCH_TIMEOUT: Duration = Duration::from_secs(60);
+/// The steps of a short history.
+pub const SHORT: usize = 24;
 
-/// Runs a history, and returns the kinds of calls that have succeeded in it.
-pub fn run(seed: u64, steps: usize) -> BTreeSet<String> {
-    let (folder, disk) = (tempfile::tempdir().unwrap(), FaultyFolder::new(seed));
-    let site = Site::start(0, folder.path(), &disk, None).unwrap();
+/// Runs a history, and returns the kinds of events in it. Those of even seeds are encrypted.
+pub fn run(layout: Layout, seed: u64, steps: usize) -> BTreeSet<String> {
+    let folder = tempfile::tempdir().unwrap();
+    let machine = Machine::new(folder.path(), layout, seed.is_multiple_of(2), seed);
     // Each release has one client, which reconnects after each restart.
     let url = format!("bonsaidb+unix://{}/socket", folder.path().display());
     let clients = RELEASES
@@ -28,34 +31,47 @@ pub fn run(seed: u64, steps: usize) -> BTreeSet<String> {
     let mut history = History {
         random: Random::new(seed),
         folder: folder.path(),
-        disk,
-        site: Some(site),
+        machine,
+        site: None,
+        followers: Vec::new(),
+        user: None,
         clients: &clients,
-        model: Model {
-            servers: BTreeSet::from([0]),
-            ..Model::default()
-        },
+        model: Model::default(),
         newest: 0,
         last_id: 0,
         page: None,
         backup: None,
         watch: None,
-        succeeded: BTreeSet::new(),
+        events: BTreeSet::new(),
     };
+    history.start(0, None);
+    history.site().create_users();
     for step in 0..steps {
         history.newest = step * RELEASES.len() / steps;
+        if step == steps / 2 {
+            history.update_and_roll_back();
+        }
         history.step();
         history.check_watch();
     }
-    history.finish();
-    history.succeeded
+    // The end would double the time of the short history of a cluster.
+    if layout == Layout::Cluster && steps == SHORT {
+        history.check_encryption();
+    } else {
+        history.finish();
+    }
+    history.stop();
+    history.events
 }
 
 pub struct History<'a> {
     pub random: Random,
     pub folder: &'a Path,
-    pub disk: FaultyFolder,
+    pub machine: Machine,
     pub site: Option<Site>,
+    pub followers: Vec<(Machine, Site)>,
+    /// The end user who makes the present call, or `None` for an operator.
+    pub user: Option<u64>,
     clients: &'a [BlockingRemoteDatabase],
     pub model: Model,
     /// The last release that exists so far.
@@ -64,14 +80,26 @@ pub struct History<'a> {
     pub page: Option<Page>,
     pub backup: Option<(PathBuf, Model)>,
     watch: Option<Watch<'a>>,
-    succeeded: BTreeSet<String>,
+    events: BTreeSet<String>,
+}
+
+/// The way of a call to the database.
+#[derive(Clone, Copy, Debug)]
+pub enum Route {
+    Embedded,
+    /// From the client of a release.
+    Client(usize),
+    /// From another opening of the folder by a release, or else from its client.
+    Guest(usize),
+    /// From within the follower with this index.
+    Follower(usize),
 }
 
 /// The end of the last page.
 pub struct Page {
     pub token: String,
     position: Position,
-    /// Whether the server has had another release or another history since.
+    /// Whether the server has had another release or another history since, or the nodes had two releases.
     pub may_be_refused: bool,
 }
 
@@ -86,19 +114,31 @@ impl History<'_> {
         self.site.as_ref().unwrap()
     }
 
+    /// Returns the site and its followers.
+    pub fn sites(&self) -> impl Iterator<Item = &Site> {
+        self.site
+            .iter()
+            .chain(self.followers.iter().map(|(_, site)| site))
+    }
+
+    pub fn record(&mut self, event: impl Into<String>) {
+        self.events.insert(event.into());
+    }
+
     fn step(&mut self) {
+        let release = self.release();
         match self.below(100) {
             0..5 => self.deploy_any(),
             5 => self.interrupt(),
             6 => self.back_up(),
             7 => self.restore(),
             8 => self.export_and_import(),
-            9..11 => self.execute(None, Call::Migrate),
-            11..35 => self.call(None),
-            _ => {
-                let release = self.release();
-                self.call(Some(release));
-            }
+            9..11 => self.execute(Route::Embedded, Call::Migrate),
+            11 if self.machine.is_encrypted => self.rotate_key(),
+            11..35 => self.call(Route::Embedded),
+            35..55 if self.machine.layout == Layout::Cluster => self.call(Route::Follower(0)),
+            35..80 if self.machine.layout == Layout::Shared => self.call(Route::Guest(release)),
+            _ => self.call(Route::Client(release)),
         }
     }
 
@@ -112,6 +152,26 @@ impl History<'_> {
                 "ticket {id} is not filled"
             );
         }
+        self.check_usage();
+    }
+
+    /// Compares the comments and the usage on each node. The deletion of an expired ticket takes a moment.
+    fn check_usage(&mut self) {
+        for site in self.sites() {
+            eventually(self.model.comments.clone(), || site.stored_comments());
+        }
+        let mut expired = self.model.expired.keys();
+        if expired.any(|id| self.model.payers.contains_key(&Document::Ticket(*id))) {
+            self.record("a refund by expiry");
+        }
+        self.model.charge(self.user, self.site().comment_sizes());
+        for user in USERS {
+            let usage = self.model.usage(user);
+            assert!(usage[1] <= DOCUMENTS_MAX, "user {user} has {usage:?}");
+            for site in self.sites() {
+                eventually(usage, || site.db.usage_of(user).unwrap());
+            }
+        }
     }
 
     fn export_and_import(&mut self) {
@@ -122,27 +182,62 @@ impl History<'_> {
                 let tickets = self.model.tickets.iter();
                 let expected = tickets.map(|(id, (ticket, _))| (*id, ticket.as_seen_by(*release)));
                 assert_eq!(imported, expected.collect::<Vec<_>>());
-                self.succeeded.insert("export".to_owned());
+                self.events.insert("export".to_owned());
             }
             Err(error) => assert!(!self.model.are_all_readable(*release), "{error}"),
         }
     }
 
-    fn call(&mut self, client: Option<usize>) {
-        let call = self.generate(client.unwrap_or(self.site().release));
-        self.execute(client, call);
+    fn release_of(&self, route: Route) -> usize {
+        match route {
+            Route::Embedded => self.site().release,
+            Route::Client(release) | Route::Guest(release) => release,
+            Route::Follower(index) => self.followers[index].1.release,
+        }
     }
 
-    /// Makes a call by the client of a release, or else within the server.
-    pub fn execute(&mut self, client: Option<usize>, call: Call) {
-        let server = self.site().release;
-        let caller = client.unwrap_or(server);
-        println!("{client:?} on {server}: {call:?}");
-        let answer = match client {
-            Some(release) => (RELEASES[release].call_remote)(&self.clients[release], &call),
-            None => (RELEASES[server].call_embedded)(&self.site().db, &call),
+    /// Makes any call, as an operator or as an end user.
+    pub fn call(&mut self, route: Route) {
+        self.user = self.random.chance(45).then(|| self.pick(&USERS));
+        let call = self.generate(self.release_of(route));
+        self.execute(route, call);
+        self.user = None;
+    }
+
+    fn send(&mut self, route: Route, call: &Call) -> Result<Answer, Error> {
+        let program = &RELEASES[self.release_of(route)];
+        let user = self.user.map(|id| IdentityReference::user(id).unwrap());
+        let mut db = match route {
+            Route::Embedded => self.site().db.clone(),
+            Route::Follower(index) => self.followers[index].1.db.clone(),
+            Route::Guest(release) => match self.guest(release) {
+                Some(guest) => guest,
+                None => return self.send(Route::Client(release), call),
+            },
+            Route::Client(release) => {
+                let mut db = self.clients[release].clone();
+                if let Some(user) = user {
+                    db = (program.connect)(&db.storage().assume_identity(user).unwrap());
+                }
+                return (program.call_remote)(&db, call);
+            }
         };
-        let parts = call.parts();
+        if let Some(user) = user {
+            db = (program.handle)(&db.storage().assume_identity(user).unwrap())?;
+        }
+        let answer = (program.call_embedded)(&db, call)?;
+        if self.release_of(route) != self.site().release {
+            self.record("a guest or follower of another release");
+        }
+        Ok(answer)
+    }
+
+    /// Makes a call, and compares its answer and its effect with the model.
+    pub fn execute(&mut self, route: Route, call: Call) {
+        let (caller, server, user) = (self.release_of(route), self.site().release, self.user);
+        println!("{route:?} of {caller} on {server} as {user:?}: {call:?}");
+        let answer = self.send(route, &call);
+        let sent = call.clone();
         let call = match call {
             Call::UpsertNew(id, json, _) | Call::InsertMissing(id, json, _) => Call::Push(id, json),
             other => other,
@@ -159,9 +254,12 @@ impl History<'_> {
         };
         let page = self.page.take_if(|_| matches!(call, Call::Page(_)));
         let (before, mut next) = (self.model.clone(), self.model.clone());
-        let mut expected = next.apply(&call, caller, page.as_ref().map(|page| &page.position));
+        let after = page.as_ref().map(|page| &page.position);
+        let mut expected = next.apply_as(user, &call, caller, after);
+        let is_allowed = user.is_none_or(|user| before.allows(user, &call, &next));
         match answer {
             Ok(answer) => {
+                assert!(is_allowed, "the rules forbid it");
                 assert!(!next.has_duplicate(), "a code is stored twice");
                 self.model = next;
                 self.check(caller);
@@ -169,22 +267,24 @@ impl History<'_> {
                     expected = self.model.apply(&Call::Get(id), caller, None);
                 }
                 self.compare(answer.clone(), &expected);
-                let by = if caller == server {
-                    "the same"
-                } else {
-                    "another"
-                };
-                self.succeeded
-                    .insert(format!("{} by {by} release", call.name()));
+                self.record_success((&call, &expected), caller, &before);
                 self.check_forms((&call, &answer), (caller, server), &before);
                 if matches!(call, Call::Migrate) {
                     self.drop_alias();
                 }
             }
             Err(error) => {
-                let mut calls = std::iter::once(&call).chain(&parts);
-                let reason =
-                    calls.find_map(|call| before.reason_to_refuse(call, (caller, server), &next));
+                let reason = if !is_allowed {
+                    Some("the rules forbid it")
+                } else if self.awaits_fill(&error) {
+                    Some("a follower waits for the fill")
+                } else if matches!(error, Error::QuotaExceeded(_)) {
+                    let is_full = before.may_exceed_limit(user.unwrap(), &call, &next);
+                    is_full.then_some("the user is at the limit")
+                } else {
+                    self.reason_to_refuse((&sent, &call), caller, &next)
+                };
+                self.events.extend(reason.map(str::to_owned));
                 let is_old_token = page.is_some_and(|page| page.may_be_refused);
                 println!("  refused ({reason:?}): {error}");
                 assert!(reason.is_some() || is_old_token, "{error}");
@@ -193,7 +293,57 @@ impl History<'_> {
                     before.tickets,
                     "after {error}"
                 );
+                self.check_usage();
             }
+        }
+    }
+
+    /// Returns why any node may refuse a call, or the leader may refuse it from that node.
+    /// It takes the call as it was sent, and as the model has it.
+    pub fn reason_to_refuse(
+        &self,
+        (sent, call): (&Call, &Call),
+        caller: usize,
+        next: &Model,
+    ) -> Option<&'static str> {
+        let parts = sent.parts();
+        let nodes = self.sites().map(|site| (caller, site.release));
+        let forwarded = self
+            .sites()
+            .skip(1)
+            .map(|site| (site.release, self.site().release));
+        let mut pairs = nodes.chain(forwarded.filter(|(node, leader)| node != leader));
+        pairs.find_map(|pair| {
+            let mut calls = std::iter::once(call).chain(&parts);
+            let reason = calls.find_map(|call| self.model.reason_to_refuse(call, pair, next));
+            reason.or_else(|| self.user.and(reason_to_refuse_user(sent, pair)))
+        })
+    }
+
+    fn record_success(&mut self, (call, answer): (&Call, &Answer), caller: usize, before: &Model) {
+        let name = call.name();
+        if caller != self.site().release {
+            self.record(format!("{name} by another release"));
+        }
+        if matches!(answer, Answer::Ids(ids) if !ids.is_empty()) {
+            self.record(format!("{name} finds some"));
+        }
+        if matches!(call, Call::ReplaceTeam(_)) && self.model.payers != before.payers {
+            self.record("a refund by a cascade");
+        }
+        let Some(user) = self.user else { return };
+        self.record(format!("{name} by a user"));
+        if let Answer::Ids(ids) = answer {
+            if *answer != before.clone().apply(call, caller, None) {
+                self.record("a hidden document");
+            }
+            let is_foreign = |id| before.comments[id].author != user;
+            if matches!(call, Call::ListComments) && ids.iter().any(is_foreign) {
+                self.record("a grant of a parent");
+            }
+        }
+        if matches!(call, Call::Comment(_, new) if before.tickets[&new.ticket].0.user != user) {
+            self.record("a public grant");
         }
     }
 
@@ -205,7 +355,7 @@ impl History<'_> {
                 self.page = end.map(|(token, position)| Page {
                     token,
                     position,
-                    may_be_refused: false,
+                    may_be_refused: self.sites().any(|site| site.release != self.site().release),
                 });
             }
             (Answer::Migrated(_), Answer::Done) => return,
@@ -256,12 +406,12 @@ impl History<'_> {
         });
         let expected = self.model.ids(|ticket| ticket.status == "Open");
         while watch.last.as_ref() != Some(&expected) {
-            match watch.query.next_timeout(WATCH_TIMEOUT) {
+            match watch.query.next_timeout(TIMEOUT) {
                 Ok(None) => panic!("the live query has {:?}, not {expected:?}", watch.last),
                 Ok(ids) => watch.last = ids,
                 Err(error) => {
-                    let (model, releases) = (&self.model, (watch.release, server));
-                    let reason = model.reason_to_refuse(&Call::FindOpen(0), releases, model);
+                    let (call, releases) = (&Call::FindOpen(0), (watch.release, server));
+                    let reason = self.reason_to_refuse((call, call), watch.release, &self.model);
                     return assert!(reason.is_some(), "the live query of {releases:?}: {error}");
                 }
             }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value as Json, json};
 
 use super::calls::{Answer, Call, Edit, PAGE_LENGTH, STATUSES};
+use super::users::{Comment, Document};
 
 // The first release with each change.
 pub const COLOR: usize = 1;
@@ -29,6 +30,7 @@ pub struct Ticket {
     pub cents: u64,
     pub minutes: u64,
     pub team: u64,
+    pub user: u64,
     pub votes: Json,
     /// The text and the author of each.
     pub notes: Vec<(String, Option<String>)>,
@@ -49,6 +51,8 @@ pub struct Ticket {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Form {
     pub revision: u32,
+    /// The size of the id and the contents.
+    pub bytes: u64,
     pub is_in_cents: bool,
     pub has_tel: bool,
     pub has_phone: bool,
@@ -59,6 +63,10 @@ pub struct Model {
     pub tickets: BTreeMap<u64, (Ticket, Form)>,
     /// The tickets that have expired. A release without expiry sees those that were not deleted in time.
     pub expired: BTreeMap<u64, Ticket>,
+    pub comments: BTreeMap<u64, Comment>,
+    /// The stored bytes of each document, which the model observes.
+    pub sizes: BTreeMap<Document, u64>,
+    pub payers: BTreeMap<Document, u64>,
     pub has_run_steps: bool,
     /// The last release that has had the database.
     pub newest_server: usize,
@@ -104,6 +112,7 @@ impl Ticket {
                 "spent" => self.minutes = value.as_u64().unwrap(),
                 "price" => self.cents = value.as_u64().unwrap() * unit,
                 "team" => self.team = value.as_u64().unwrap(),
+                "user" => self.user = value.as_u64().unwrap(),
                 "votes" => self.votes = value.clone(),
                 "notes" => {
                     let notes = value.as_array().unwrap().iter();
@@ -163,6 +172,7 @@ impl Ticket {
             "code": self.code, "title": self.title, "status": self.status, "team": self.team,
             "priority": self.priority(release), "price": self.cents / unit(release),
             "spent": self.minutes, "votes": self.votes, "notes": notes.collect::<Vec<_>>(),
+            "user": self.user,
         });
         json["address"][&self.place]["city"] = json!(self.city);
         json[if release >= PHONE { "phone" } else { "tel" }] = json!(self.phone);
@@ -212,6 +222,13 @@ impl Model {
     pub fn ids(&self, test: impl Fn(&Ticket) -> bool) -> Vec<u64> {
         let some = self.tickets.iter().filter(|(_, (ticket, _))| test(ticket));
         some.map(|(id, _)| *id).collect()
+    }
+
+    /// Lists the comments whose ticket passes a test.
+    fn comments_on(&self, test: impl Fn(&Ticket) -> bool) -> Answer {
+        let (tickets, all) = (self.ids(test), self.comments.iter());
+        let some = all.filter(|(_, one)| tickets.contains(&one.ticket));
+        Answer::Ids(some.map(|(id, _)| *id).collect())
     }
 
     pub fn ticket(&mut self, id: u64) -> &mut Ticket {
@@ -291,6 +308,22 @@ impl Model {
                 return Answer::Page(rest.into_iter().map(|(_, id)| id).collect(), None);
             }
             Call::Migrate => self.writers.clear(),
+            Call::Comment(id, comment) => _ = self.comments.insert(*id, *comment),
+            Call::DeleteComment(id) => _ = self.comments.remove(id),
+            Call::ListComments => return Answer::Ids(self.comments.keys().copied().collect()),
+            Call::CommentsByStatus(status) => return self.comments_on(|one| one.status == *status),
+            Call::CommentsByPhone(number) => {
+                return self.comments_on(|one| one.phone == Some((*number).into()));
+            }
+            Call::CommentsDearerThan(limit) => {
+                return self.comments_on(|one| one.cents > cents(limit));
+            }
+            Call::FindByTeam(team) => return Answer::Ids(self.ids(|one| one.team == *team)),
+            Call::FindCommented => {
+                let mut ids = self.ids(|_| true);
+                ids.retain(|id| self.comments.values().any(|one| one.ticket == *id));
+                return Answer::Ids(ids);
+            }
         }
         Answer::Done
     }
@@ -445,6 +478,8 @@ impl Model {
         if stored.is_empty() {
             self.writers.clear();
         }
+        self.comments
+            .retain(|_, one| stored.contains_key(&one.ticket));
         self.tickets = stored;
     }
 }

@@ -1,5 +1,7 @@
 //! Eight releases of a program that keeps tickets, and three with a mistake.
 //!
+//! In all of them a user writes their own tickets, anyone reads the open ones, and comments follow their ticket.
+//!
 //! | release | change |
 //! |---|---|
 //! | 1 | the optional fields `color`, `floor` in the variants of `address`, and `author` in the list `notes` |
@@ -10,13 +12,15 @@
 //! | 6 | version 2, with prices in cents |
 //! | 7 | steps: the teams become groups, each ticket gets a rank, and each group a mark |
 
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
+use bonsaidb::access::{self, Audience};
 use bonsaidb::client::{BlockingClient, BlockingRemoteDatabase};
 use bonsaidb::core::Error;
+use bonsaidb::core::document::CollectionHeader;
 use bonsaidb::core::find::LiveQuery;
 use bonsaidb::core::transaction::Transaction;
 use bonsaidb::core::uuid::Uuid;
@@ -35,9 +39,12 @@ pub const DATABASE: &str = "support";
 pub const TEAMS: u64 = 70;
 pub const BUSY_TEAMS: u64 = 6;
 
-/// Whether the step `mark` fails at the last team.
-pub static STEP_FAILS: AtomicBool = AtomicBool::new(false);
+thread_local! {
+    /// Whether the step `mark` fails at the last team.
+    pub static STEP_FAILS: Cell<bool> = const { Cell::new(false) };
+}
 
+type Headers = Vec<CollectionHeader<u64>>;
 type Tickets = Vec<(u64, Json)>;
 
 /// The code of one release.
@@ -45,10 +52,11 @@ pub struct Release {
     pub configure: fn(StorageConfiguration) -> StorageConfiguration,
     /// Opens the database, and creates it with its teams if it is missing.
     pub open: fn(&Storage) -> Result<Database, Error>,
+    pub handle: fn(&Storage) -> Result<Database, Error>,
     pub connect: fn(&BlockingClient) -> BlockingRemoteDatabase,
     pub call_embedded: fn(&Database, &Call) -> Result<Answer, Error>,
     pub call_remote: fn(&BlockingRemoteDatabase, &Call) -> Result<Answer, Error>,
-    pub team_names: fn(&Database) -> Vec<String>,
+    pub team_names: fn(&Database) -> Result<Vec<String>, Error>,
     /// Follows the ids of the open tickets.
     pub watch: fn(&BlockingRemoteDatabase) -> LiveQuery<'_, Vec<u64>>,
     /// Exports to a file, imports that into a new database, and returns its tickets.
@@ -70,10 +78,11 @@ fn parse<T: DeserializeOwned>(json: &Json) -> T {
     serde_json::from_value(json.clone()).unwrap()
 }
 
-fn ids<T>(headers: &[bonsaidb::core::document::CollectionHeader<T>]) -> Vec<T>
-where
-    T: Copy,
-{
+fn missing() -> Error {
+    Error::other("life", "the document is missing")
+}
+
+fn ids(headers: &[CollectionHeader<u64>]) -> Vec<u64> {
     headers.iter().map(|header| header.id).collect()
 }
 
@@ -87,6 +96,7 @@ macro_rules! types {
 
         #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
         #[collection(name = $teams)]
+        #[access(read = anyone)]
         pub struct Team { pub name: String }
 
         #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
@@ -96,6 +106,7 @@ macro_rules! types {
         #[index(price, where = |t| t.status.eq(Status::Open))]
         #[index(title, where = |t| t.priority.eq(Priority::Normal))]
         #[search(title)]
+        #[access(scope = user, read = owner | anyone.when(status == Status::Open), write = owner)]
         pub struct Ticket {
             pub code: String,
             pub title: String,
@@ -106,18 +117,31 @@ macro_rules! types {
             pub spent: Duration,
             #[references(on_delete = cascade)]
             pub team: Ref<Team>,
+            pub user: u64,
             pub votes: HashMap<String, u32>,
             pub notes: Vec<Note>,
             pub address: Address,
             $($field)*
         }
 
+        #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+        #[collection(name = "comments")]
+        #[access(read = parent(ticket) | user(author))]
+        #[access(create = user(author), delete = user(author) | parent(ticket))]
+        pub struct Comment {
+            #[references(on_delete = cascade)]
+            pub ticket: Ref<Ticket>,
+            pub author: u64,
+        }
+
         #[derive(Debug, Schema)]
-        #[schema(name = "support", collections = [Team, Ticket], $($schema)*)]
+        #[schema(name = "support", collections = [Team, Ticket, Comment], $($schema)*)]
         pub struct Support;
 
         pub fn configure(configuration: StorageConfiguration) -> StorageConfiguration {
-            configuration.with_schema::<Support>().unwrap()
+            let schematic = Support::schematic().unwrap();
+            let users = access::statements(&schematic, DATABASE, Audience::Users);
+            configuration.authenticated_permissions(users).with_schema::<Support>().unwrap()
         }
 
         pub fn open(storage: &Storage) -> Result<Database, Error> {
@@ -136,12 +160,13 @@ macro_rules! program {
         pub const RELEASE: Release = Release {
             configure,
             open,
+            handle: |storage| storage.database::<Support>(DATABASE),
             connect: |client| client.database::<Support>(DATABASE).unwrap(),
             call_embedded: call,
             call_remote: call,
             team_names: |db| {
-                let teams = Team::all(db).query().unwrap().into_iter();
-                teams.map(|team| team.contents.name).collect()
+                let teams = Team::all(db).query()?.into_iter();
+                Ok(teams.map(|team| team.contents.name).collect())
             },
             watch: |db| {
                 let open = Ticket::find(db).filter(|t| t.status.eq(Status::Open));
@@ -162,6 +187,7 @@ macro_rules! program {
         fn call(db: &impl Connection, call: &Call) -> Result<Answer, Error> {
             let status = |name: &str| parse::<Status>(&json!(name));
             let price = |price: &u32| <$price>::from(*price);
+            let read = |id| Ticket::get(id, db)?.ok_or_else(missing);
             let (all, done) = (Ticket::find(db), |()| Answer::Done);
             match call {
                 Call::Get(id) => Ticket::get(id, db)
@@ -179,12 +205,12 @@ macro_rules! program {
                     Ok(Answer::Done)
                 }
                 Call::Update(id, edit) => {
-                    let mut ticket = Ticket::get(id, db)?.unwrap();
+                    let mut ticket = read(id)?;
                     change(&mut ticket.contents, edit);
                     ticket.update(db).map(done)
                 }
                 Call::UpdateInTransaction(id, edit) => {
-                    let (mut ticket, mut tx) = (Ticket::get(id, db)?.unwrap(), Transaction::new());
+                    let (mut ticket, mut tx) = (read(id)?, Transaction::new());
                     change(&mut ticket.contents, edit);
                     ticket.update_in_transaction(&mut tx)?;
                     tx.apply(db).map(|_| Answer::Done)
@@ -192,7 +218,7 @@ macro_rules! program {
                 Call::UpdateInClosure(id, edit) => db
                     .transact(|tx| tx.get_mut::<Ticket>(id).map(|one| change(one, edit)))
                     .map(done),
-                Call::Delete(id) => Ticket::get(id, db)?.unwrap().delete(db).map(done),
+                Call::Delete(id) => read(id)?.delete(db).map(done),
                 Call::SetTitle(id, title) => {
                     Ticket::update_fields(id, db, |t| t.title.set(title.clone()))
                         .map(|one| Answer::Ticket(Some(json!(one.contents))))
@@ -227,12 +253,9 @@ macro_rules! program {
                     .delete()
                     .map(Answer::Number),
                 Call::ReplaceTeam(id) => {
-                    Team::get(id, db)?.unwrap().delete(db)?;
-                    Team {
-                        name: String::new(),
-                    }
-                    .insert_into(id, db)
-                    .unwrap();
+                    let team = Team::get(id, db)?.unwrap();
+                    team.delete(db)?;
+                    team.contents.insert_into(id, db).unwrap();
                     Ok(Answer::Done)
                 }
                 Call::Migrate => Ok(Answer::Migrated(Ticket::migrate(db).run()?.unknown_fields)),
@@ -241,26 +264,32 @@ macro_rules! program {
         }
 
         fn write_without_read(db: &impl Connection, call: &Call) -> Result<Answer, Error> {
+            let deleted = |was_found: bool| was_found.then_some(Answer::Done).ok_or_else(missing);
             match call {
                 Call::UpsertNew(.., way)
                 | Call::InsertMissing(.., way)
                 | Call::Upsert(.., way)
                 | Call::GetOrInsert(.., way) => {
-                    if way.is_in_closure {
-                        db.transact(|tx| upsert(tx, call))
+                    let (answer, is_new) = if way.is_in_closure {
+                        db.transact(|tx| upsert(tx, call))?
                     } else {
-                        upsert(db, call)
-                    }
+                        upsert(db, call)?
+                    };
+                    assert_eq!(is_new, call.id().is_none());
+                    Ok(answer)
                 }
-                Call::DeleteById(id) => {
-                    assert!(Ticket::delete(id, db)?);
+                Call::DeleteById(id) => deleted(Ticket::delete(id, db)?),
+                Call::DeleteComment(id) => deleted(Comment::delete(id, db)?),
+                Call::Comment(id, comment) => {
+                    parse::<Comment>(&json!(comment)).insert_into(id, db)?;
                     Ok(Answer::Done)
                 }
                 _ => query(db, call),
             }
         }
 
-        fn upsert(db: &impl Connection, call: &Call) -> Result<Answer, Error> {
+        /// Also returns whether it has inserted.
+        fn upsert(db: &impl Connection, call: &Call) -> Result<(Answer, bool), Error> {
             let (id, ticket, way, replaces, is_new) = match call {
                 Call::UpsertNew(id, ticket, way) => (id, ticket, way, true, true),
                 Call::InsertMissing(id, ticket, way) => (id, ticket, way, false, true),
@@ -278,12 +307,12 @@ macro_rules! program {
             } else {
                 upsert.by_id(id).one(parse(ticket))?
             };
-            assert_eq!(result.is_new, is_new);
-            Ok(if replaces || is_new {
+            let answer = if replaces || is_new {
                 Answer::Number(result.document.header.id)
             } else {
                 Answer::Ticket(Some(json!(result.document.contents)))
-            })
+            };
+            Ok((answer, result.is_new))
         }
 
         fn query(db: &impl Connection, call: &Call) -> Result<Answer, Error> {
@@ -322,6 +351,30 @@ macro_rules! program {
                     let ids = page.items.iter().map(|one| one.header.id).collect();
                     Ok(Answer::Page(ids, page.next))
                 }
+                _ => follow_reference(db, call).map(found),
+            }
+        }
+
+        fn follow_reference(db: &impl Connection, call: &Call) -> Result<Headers, Error> {
+            let tickets = Ticket::find(db).order_by(|t| t.id());
+            let comments = Comment::find(db).order_by(|c| c.id());
+            match *call {
+                Call::ListComments => comments.headers(),
+                Call::CommentsByStatus(name) => comments
+                    .filter(|c| c.ticket.status.eq(parse::<Status>(&json!(name))))
+                    .headers(),
+                Call::CommentsByPhone(number) => comments
+                    .filter(|c| c.ticket.$phone.eq(Some(number)))
+                    .headers(),
+                Call::CommentsDearerThan(limit) => comments
+                    .filter(|c| c.ticket.price.gt(<$price>::from(limit)))
+                    .headers(),
+                Call::FindByTeam(id) => tickets
+                    .filter(|t| t.team.name.starts_with((id - 1).to_string()))
+                    .headers(),
+                Call::FindCommented => tickets
+                    .filter(|t| t.referrers::<Comment>(|c| c.ticket).exists())
+                    .headers(),
                 _ => unreachable!("{call:?} is no query"),
             }
         }
@@ -462,7 +515,7 @@ mod r7 {
             Ok(())
         });
         steps.each::<Team>("mark", |team, _| {
-            if team.header.id == TEAMS && STEP_FAILS.load(Ordering::Relaxed) {
+            if team.header.id == TEAMS && STEP_FAILS.get() {
                 return Err("this team has no leader".into());
             }
             team.contents.name.push('!');
