@@ -247,7 +247,7 @@ pub enum Error {
     /// The catalog lists a database whose files are missing.
     #[error(
         "the database in {} is missing: put its file back, or delete the database and then restore \
-         it from a backup",
+         it from a backup. If a running program still reads it, make a new backup first",
         path.display()
     )]
     MissingDatabase {

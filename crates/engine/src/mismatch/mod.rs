@@ -23,7 +23,7 @@ use crate::documents::RecordedTypes;
 /// The cause of a refusal, if there is one.
 pub(crate) type Verdict = Result<(), Arc<Cause>>;
 
-const RENAMED: &str = "has another name in a newer program";
+const RENAMED: &str = "has another name in another program";
 const RENAMED_HERE: &str = "has its former name in the program that has the database";
 const MERGED: &str =
     "is a variant that one of the two programs has renamed, or merged with another";

@@ -324,8 +324,13 @@ fn print(report: &Report) {
             String::new()
         }
     });
+    let subject = if report.stored == 1 {
+        "document is"
+    } else {
+        "documents are"
+    };
     eprintln!(
-        "{} documents are stored{}",
+        "{} {subject} stored{}",
         HumanCount(report.stored),
         counts.concat()
     );

@@ -539,7 +539,8 @@ fn check_version(data: &[u8], known: u16) -> Result<()> {
 fn unreadable(error: &dyn std::fmt::Display) -> Error {
     Error::serialization(format_args!(
         "{error}; if the type has changed, put `#[serde(default)]` on a new field or an \
-         `alias` on a renamed one, or list the former type in `previous`"
+         `alias` on a renamed one, or list the former type in `previous`. If a newer program wrote \
+         it, update this one"
     ))
 }
 

@@ -6,7 +6,6 @@ use std::collections::HashSet;
 use bonsaidb_core::Result;
 use bonsaidb_core::internal::value::json::Json;
 
-use super::super::scalar::Scalar;
 use super::Writer;
 use crate::Cell;
 use crate::error::invalid;
@@ -16,6 +15,7 @@ use crate::import::convert::mapping::{NO_SUCH_FIELD, bad_cell};
 use crate::import::convert::names::{folded, spelling};
 use crate::import::convert::plan::{ANY, Field, INTEGERS, Id, UNDECLARED};
 use crate::import::convert::row::{Entry, Item, Part};
+use crate::import::convert::scalar::Scalar;
 
 use crate::import::convert::target::Target;
 use crate::import::convert::time::{DurationForm, TimeForm};
