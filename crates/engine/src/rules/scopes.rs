@@ -249,23 +249,18 @@ impl<'a> Rights<'a> {
         if !listed.is_complete {
             return Ok(false);
         }
-        let test = FieldKeys::new(
-            column.path(),
-            listed
-                .ids
-                .into_iter()
-                .map(|id| column.key_of_id(&id))
-                .collect(),
-        );
-        granted.extend(parent_grants(rules).map(|grant| {
-            (
-                grant,
+        // Each branch is bound as a filter, whose size is limited. Only a search needs several.
+        let mut keys = listed.ids.into_iter().map(|id| column.key_of_id(&id));
+        for _ in 0..keys.len().div_ceil(LISTED_MAX).max(1) {
+            let test = FieldKeys::new(column.path(), keys.by_ref().take(LISTED_MAX).collect());
+            let branch = |grant| {
                 [test.clone()]
                     .into_iter()
                     .chain(conditions(grant))
-                    .collect(),
-            )
-        }));
+                    .collect()
+            };
+            granted.extend(parent_grants(rules).map(|grant| (grant, branch(grant))));
+        }
         Ok(true)
     }
 

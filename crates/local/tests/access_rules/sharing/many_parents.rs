@@ -36,6 +36,18 @@ fn no_number_of_publications_fails_a_read() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow: it has more parents than one filter can name"]
+fn a_search_lists_hundreds_of_thousands_of_parents() -> Result<()> {
+    let [db, _, bob, _] = site(10_000)?;
+    for _ in 0..20 {
+        Recipe::push_all(vec![soup(true); 10_000], &db)?;
+    }
+    comment(210_000, ANN).push_into(&db)?;
+    assert_eq!(Comment::search(&bob, "tasty").count()?, 2);
+    Ok(())
+}
+
+#[test]
 fn a_live_query_follows_parents_and_children() -> Result<()> {
     let [db, _, _, visitor] = site(2)?;
     let mut list = Comment::find(&visitor).watch();
