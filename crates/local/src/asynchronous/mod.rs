@@ -21,6 +21,7 @@ use crate::auth::login::password::create_first_administrator_async;
 use crate::backup::{AnyBackupLocation, RestoreOptions};
 use crate::config::StorageConfiguration;
 use crate::database::steps::POLL_INTERVAL;
+#[cfg(feature = "password-hashing")]
 use crate::host::Host;
 use crate::offload::offload;
 use crate::statistics::{Health, Statistics};

@@ -151,6 +151,7 @@ impl<H: Host> Catalog<'_, H> {
     }
 
     /// Whether the registered schema of any database, except the admin database, requires encryption.
+    #[cfg(all(feature = "encryption", feature = "maintenance"))]
     pub fn requires_encryption(&self) -> Result<bool> {
         let entries = self.entries()?.into_iter();
         let mut schemas = entries.filter_map(|entry| self.registry.schema(&entry.schema).ok());
