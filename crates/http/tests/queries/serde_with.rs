@@ -113,7 +113,7 @@ forms! {
         |text| u16::from_str_radix(&text, 16).ok().map(u16::to_be_bytes);
     EachQuoted: Vec<u16> => Vec<String>,
         |all| all.iter().map(u16::to_string).collect(),
-        |all| all.iter().map(|text| text.parse().ok()).collect();
+        |all| all.iter().map(|text| text.parse::<u16>().ok()).collect();
     ValuesQuoted: BTreeMap<String, u8> => BTreeMap<String, String>,
         |all| all.iter().map(|(key, one)| (key.clone(), one.to_string())).collect(),
         |all| all.into_iter().map(|(key, text)| Some((key, text.parse().ok()?))).collect();
