@@ -168,7 +168,9 @@ async fn make_cluster(folder: &Path) -> Result<Vec<Server>, Failure> {
         let invitation = servers[0].run(&["cluster", "add"])?;
         let join = invitation.lines().find(|line| line.contains("join"));
         let join = join.ok_or("no invitation")?.split_whitespace();
-        servers[number].run(&join.collect::<Vec<_>>())?;
+        // The first free port could be that of the server which is just starting.
+        let address = format!("127.0.0.1:{}", 5746 + number);
+        servers[number].run(&join.chain(["--reached-at", &address]).collect::<Vec<_>>())?;
         servers[number].start()?;
         println!("server {} has joined", number + 1);
     }
