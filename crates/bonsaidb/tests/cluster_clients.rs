@@ -271,7 +271,7 @@ async fn a_client_follows_an_automatic_failover() {
     database.set_key("key", &1).await.unwrap();
     old.stop().await;
     wait_until(async || database.set_key("key", &2).await.is_ok()).await;
-    assert!(new.node().is_leading());
+    wait_until(async || new.node().is_leading()).await; // The database may have its leader first.
 }
 
 /// Regression: the server read its certificate without a leader, and exited with that error.
