@@ -1,10 +1,10 @@
 //! The state that all components of one open database share: the handle to its tables, its schema, its open collections
 //! and its options. It also counts writes, to trigger background maintenance.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
+use bonsaidb_collections::LiteMap;
 use bonsaidb_core as core;
 use bonsaidb_core::internal::request::page::{Binding, Token};
 use bonsaidb_core::schema::{CollectionName, Schematic};
@@ -55,7 +55,7 @@ pub struct Context {
     pub(crate) meta: TableId,
     /// The table of idempotency records.
     pub(crate) idempotency_table: TableId,
-    pub(crate) collections: BTreeMap<CollectionName, Collection>,
+    pub(crate) collections: LiteMap<CollectionName, Collection>,
     /// The collections that wait for their rename, each with the error for its uses.
     pub(crate) awaited: Vec<(CollectionName, core::Error)>,
     pub(crate) mismatches: Mismatches,

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::request::page::{Binding, Page, Selection};
 use bonsaidb_core::internal::request::query::{Projection, Yields};
@@ -189,7 +190,7 @@ fn mappings_with_documents(
         mappings
             .iter()
             .map(|mapping| mapping.source.id.clone())
-            .collect(),
+            .collect_vec(),
     );
 
     let page = documents.get_all(&ids)?;

@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::connection::Sort;
 use bonsaidb_core::schema::view::{self, map};
 
@@ -33,7 +34,7 @@ impl Fold {
         let mut results = VecDeque::new();
         for group in page.chunk_by(|one, next| one.key == next.key) {
             let mappings = group.iter().map(|one| (&one.key[..], &one.value[..]));
-            let value = reduce(view, &mappings.collect::<Vec<_>>(), false)?;
+            let value = reduce(view, &mappings.collect_vec(), false)?;
             results.push_back((group[0].key.to_vec(), value));
         }
         match (self.total.take(), self.order) {
@@ -43,7 +44,7 @@ impl Fold {
         }
         if let Some((first, _)) = results.front() {
             let parts = results.iter().map(|(key, value)| (&key[..], &value[..]));
-            let value = reduce(view, &parts.collect::<Vec<_>>(), true)?;
+            let value = reduce(view, &parts.collect_vec(), true)?;
             self.total = Some((first.clone(), value));
         }
         Ok(self)

@@ -3,6 +3,8 @@
 use std::sync::Mutex;
 use std::thread;
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::sync::lock;
 
 /// Calls `work` with each item on a thread of its own, and returns the outputs in order.
@@ -14,7 +16,7 @@ pub fn map<T: Send, U: Send>(
     work: impl Fn(T) -> U + Sync,
 ) -> Vec<U> {
     let slots = items.into_iter().map(|item| Mutex::new((Some(item), None)));
-    let slots = slots.collect::<Vec<_>>();
+    let slots = slots.collect_vec();
     run(slots.len(), &|number| {
         let (item, output) = &mut *lock(&slots[number]);
         *output = item.take().map(&work);
@@ -22,7 +24,7 @@ pub fn map<T: Send, U: Send>(
     slots
         .iter()
         .filter_map(|slot| lock(slot).1.take())
-        .collect()
+        .collect_vec()
 }
 
 /// Calls `work` with each number below `count`. It is compiled once.
@@ -37,7 +39,7 @@ fn run(count: usize, work: &(dyn Fn(usize) + Sync)) {
             number == 0 || start().is_err()
         };
         // All other threads start first.
-        let own = (0..count).filter(runs_here).collect::<Vec<_>>();
+        let own = (0..count).filter(runs_here).collect_vec();
         own.into_iter().for_each(work);
     });
 }

@@ -1,6 +1,7 @@
 //! The names of a database's internal tables and the keys of its metadata rows, with small helpers to read and drop
 //! tables.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::schema::{CollectionName, Qualified};
 pub use bonsaidb_store::continue_if;
 use bonsaidb_store::{self as store, Direction, Entries, Plan, Read, Scope, Snapshot, TableId};
@@ -111,11 +112,11 @@ pub(crate) fn read_array<const N: usize>(
 pub fn drop_tables(
     plan: &mut Plan<'_>,
     scope: Scope,
-    is_obsolete: impl Fn(&str, TableId) -> bool,
+    is_obsolete: &dyn Fn(&str, TableId) -> bool,
 ) -> Result<()> {
     let tables = plan.tables().filter(|(name, id)| is_obsolete(name, *id));
     let tables = tables.map(|(_, id)| id).filter(|id| id.scope() == scope);
-    for table in tables.collect::<Vec<_>>() {
+    for table in tables.collect_vec() {
         plan.drop_table(table)?;
     }
     Ok(())

@@ -3,6 +3,7 @@
 //!
 //! User code may read the database. It must not wait for a view, which could deadlock.
 
+use std::any::Any;
 use std::cell::Cell;
 use std::fmt::Display;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -36,14 +37,21 @@ pub fn call_waiting<T, E: Into<core::Error>>(
 ) -> Result<T> {
     assert_unlatched();
     match catch_unwind(AssertUnwindSafe(function)) {
-        Ok(result) => {
-            result.map_err(|error| Error::Core(error.into().context(|| label.to_string())))
-        }
-        Err(panic) => Err(Error::Core(core::Error::Panicked {
-            function: label.to_string(),
-            message: message(&*panic).to_owned(),
-        })),
+        Ok(Ok(value)) => Ok(value),
+        Ok(Err(error)) => Err(failed(&label, error.into())),
+        Err(panic) => Err(panicked(&label, &*panic)),
     }
+}
+
+fn failed(label: &dyn Display, error: core::Error) -> Error {
+    Error::Core(error.context(|| label.to_string()))
+}
+
+fn panicked(label: &dyn Display, panic: &(dyn Any + Send)) -> Error {
+    Error::Core(core::Error::Panicked {
+        function: label.to_string(),
+        message: message(panic).to_owned(),
+    })
 }
 
 /// Whether this thread is running user code.
@@ -63,7 +71,7 @@ pub fn may_wait_for(view: &ViewName) -> Result<()> {
     ))))
 }
 
-fn message(panic: &(dyn std::any::Any + Send)) -> &str {
+fn message(panic: &(dyn Any + Send)) -> &str {
     panic
         .downcast_ref::<&str>()
         .copied()

@@ -5,6 +5,7 @@
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, PermissionGroup, Role, User};
 use bonsaidb_core::connection::{HasSession, IdentityReference, ReadLevel};
 use bonsaidb_core::internal::request::{Effect, Response, StorageRequest};
@@ -156,7 +157,7 @@ async fn dispatch_async(handle: &AsyncStorage, request: StorageRequest) -> Resul
         StorageRequest::ListSchemas => {
             let schemas = storage.schemas();
             let summaries = schemas.iter().map(|schema| (&**schema).into());
-            return Ok(Response::Schemas(summaries.collect()));
+            return Ok(Response::Schemas(summaries.collect_vec()));
         }
         StorageRequest::CreateUser(name) => {
             let user = User::default_with_username(name).push_into_async(admin);

@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::value::types::DocumentType;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schema, SchemaName, Schematic};
@@ -62,7 +63,7 @@ fn check(schematic: &Schematic, path: &Path) -> Result<Vec<SchemaChange>> {
         Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
         Err(error) => return Err(fail(error.kind(), &error).into()),
     };
-    let mut new: Vec<_> = schematic.definitions().collect();
+    let mut new = schematic.definitions().collect_vec();
     let (mut changes, mut sources) = (Vec::new(), Vec::new());
     for (position, entry) in entries.iter().enumerate() {
         let stored_schema = SchemaName::parse_encoded(&entry.schema);
@@ -106,7 +107,7 @@ fn check(schematic: &Schematic, path: &Path) -> Result<Vec<SchemaChange>> {
             path.display()
         ))
     });
-    let changes: Vec<_> = noted.collect();
+    let changes = noted.collect_vec();
     refuse(&schematic.name.to_string(), &changes)?;
     if let Some(first) = new.first() {
         if is_checked_by_ci(path) {

@@ -114,7 +114,7 @@ pub use unreadable::UnreadableDocument;
 pub use verify::Problem;
 
 use bonsaidb_engine::catalog::description;
-use bonsaidb_engine::{changes, changeset, documents, jobs, kv, sort, sync, user_code};
+use bonsaidb_engine::{changes, changeset, documents, jobs, kv, sync, user_code};
 use bonsaidb_store::varint;
 
 /// A result whose error is an [`Error`] by default.

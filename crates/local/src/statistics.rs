@@ -6,6 +6,7 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::internal::request::{Needs, Resource};
 use bonsaidb_core::permissions::bonsai::ServerAction;
@@ -114,7 +115,7 @@ impl Storage {
             }
         });
         Ok(Statistics {
-            databases: databases.collect(),
+            databases: databases.collect_vec(),
             health: stored.health,
             commits: stored.commits,
             log_syncs: stored.log_syncs,

@@ -3,6 +3,7 @@
 
 use std::fmt::{self, Display};
 
+use bonsaidb_collections::sort_by;
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::document::Header;
 use bonsaidb_core::internal::request::{Needs, Resource};
@@ -10,7 +11,6 @@ use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::permissions::bonsai::{DatabaseAction, DocumentAction};
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::serialization::Value;
-use bonsaidb_engine::sort;
 use bonsaidb_store::Snapshot;
 
 use crate::description::Description;
@@ -74,7 +74,7 @@ pub fn unreadable_documents(
             }));
         }
     }
-    sort::sort_by(&mut documents, |a, b| {
+    sort_by(&mut documents, |a, b| {
         (&a.view, &a.header.id).cmp(&(&b.view, &b.header.id))
     });
     Ok(documents)

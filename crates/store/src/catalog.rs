@@ -5,8 +5,10 @@
 //! 2. Every number, live or dropped, is in the scope's `assigned` range.
 //! 3. No dropped number is live.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
+
+use bonsaidb_collections::{IteratorExt, LiteMap};
 
 use crate::ids::{Scope, TableId};
 use crate::write_set::{Effect, Writes};
@@ -25,7 +27,7 @@ pub(crate) struct Catalog {
 /// The tables of one scope.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Tables {
-    names: BTreeMap<String, TableId>,
+    names: LiteMap<String, TableId>,
     live: Vec<TableId>,
     /// The numbers assigned so far. Its end is the next one.
     assigned: Range<TableId>,
@@ -34,10 +36,10 @@ pub(crate) struct Tables {
 impl Tables {
     pub(crate) fn new(
         scope: Scope,
-        names: BTreeMap<String, TableId>,
+        names: LiteMap<String, TableId>,
         next: Option<TableId>,
     ) -> Self {
-        let mut live: Vec<_> = names.values().copied().collect();
+        let mut live = names.values().copied().collect_vec();
         live.sort_unstable();
         let first = scope.first_table();
         Self {
@@ -48,7 +50,7 @@ impl Tables {
     }
 
     fn check(&self) -> Result<(), String> {
-        let mut numbers: Vec<_> = self.names.values().copied().collect();
+        let mut numbers = self.names.values().copied().collect_vec();
         numbers.sort_unstable();
         if numbers != self.live || numbers.windows(2).any(|pair| pair[0] == pair[1]) {
             return Err("the catalog has a duplicate table number".to_owned());
@@ -62,7 +64,7 @@ impl Tables {
 
 impl Default for Catalog {
     fn default() -> Self {
-        let empty = |scope| Tables::new(scope, BTreeMap::new(), None);
+        let empty = |scope| Tables::new(scope, LiteMap::new(), None);
         Self {
             scopes: [Scope::Replicated, Scope::Node].map(empty),
             dropped: BTreeSet::new(),
@@ -271,7 +273,7 @@ mod tests {
             Catalog::load(
                 [
                     Tables::new(Scope::Replicated, names.collect(), Some(TableId::new(next))),
-                    Tables::new(Scope::Node, BTreeMap::new(), None),
+                    Tables::new(Scope::Node, LiteMap::new(), None),
                 ],
                 dropped.iter().copied().map(TableId::new).collect(),
             )

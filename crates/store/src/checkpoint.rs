@@ -22,6 +22,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::btree::{BLOCK_BYTES, BTreeFile, DamagedRange, PackedTables, Tree};
 use crate::disk_space::{DiskSpace, LoanKind};
 use crate::error::{Error, Result};
@@ -360,7 +362,7 @@ impl Checkpointer {
             (Bound::Unbounded, Bound::Excluded(first)),
         );
         let system = system
-            .collect::<Result<Vec<_>>>()
+            .try_collect_vec()
             .map_err(|error| self.on_write_error(error))?;
         let others = (Bound::Included(first), Bound::Unbounded);
         let others = frozen

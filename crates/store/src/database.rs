@@ -4,6 +4,8 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::error::{Error, Result};
 use crate::ids::{LogIndex, Scope, TableId};
 use crate::instance::{Instance, Pending};
@@ -140,7 +142,7 @@ impl Database {
     pub fn take_commits(&self) -> Option<Vec<[Snapshot; 2]>> {
         let snapshot = |version| Snapshot::new(version, Arc::clone(&self.store));
         let commits = self.inner.pipeline.take_recording(true)?.into_iter();
-        Some(commits.map(|versions| versions.map(snapshot)).collect())
+        Some(commits.map(|versions| versions.map(snapshot)).collect_vec())
     }
 
     /// Ends the recording that [`take_commits`](Self::take_commits) began.

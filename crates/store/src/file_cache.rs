@@ -13,6 +13,8 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use std::time::Duration;
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::checkpoint::Checkpointer;
 use crate::error::Result;
 use crate::memory::{MemoryBudget, Usage};
@@ -40,7 +42,10 @@ impl FileCache {
     }
 
     pub(crate) fn all(&self) -> Vec<Arc<CachedFile>> {
-        lock(&self.clock).iter().filter_map(Weak::upgrade).collect()
+        lock(&self.clock)
+            .iter()
+            .filter_map(Weak::upgrade)
+            .collect_vec()
     }
 
     /// Adds an opened file, and suspends others if there are too many.
@@ -214,7 +219,7 @@ impl CachedFile {
         });
         let others = others
             .map(|other| (other.pipeline.memtable_bytes(), other))
-            .collect::<Vec<_>>();
+            .collect_vec();
         // Otherwise the memory belongs to this database, which limits itself, or to snapshots.
         if others.iter().map(|(bytes, _)| bytes).sum::<u64>() > limit as u64 / 8
             && let Some((_, largest)) = others.iter().max_by_key(|(bytes, _)| bytes)

@@ -11,6 +11,8 @@ use std::sync::{Arc, MutexGuard};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::btree::BTreeFile;
 use crate::checkpoint::Checkpointer;
 use crate::disk_space::{DiskSpace, LoanKind};
@@ -205,7 +207,7 @@ impl FileSpace<'_> {
 
         let progress_rows = progress_rows(checkpointer.stream, progress);
         let tree = self.space.with_reserve(LoanKind::Release, || {
-            let system = rows().filter(is_system).collect::<Vec<_>>();
+            let system = rows().filter(is_system).collect_vec();
             failure.take().map_or(Ok(()), Err)?;
             checkpointer.commit(btree, |packed| {
                 let tree = btree.write_rows(system.into_iter(), &progress_rows, packed)?;

@@ -9,6 +9,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bonsaidb_collections::{IteratorExt, LiteMap};
+
 use crate::error::{Result, SYNC, WRITE};
 use crate::fs::Folder;
 use crate::ids::{StreamId, WalTime};
@@ -84,7 +86,7 @@ pub(crate) struct Manifest {
     entries: BTreeMap<u128, (usize, ManifestEntry)>,
     free_slots: BTreeSet<usize>,
     /// The slots that could not be written yet.
-    unwritten: BTreeMap<usize, [u8; SLOT_BYTES]>,
+    unwritten: LiteMap<usize, [u8; SLOT_BYTES]>,
     needs_sync: bool,
 }
 
@@ -103,7 +105,7 @@ impl Manifest {
                 entries.insert(name, (slot, entry));
             }
         }
-        let mut free_slots = (0..slots.len()).collect::<BTreeSet<_>>();
+        let mut free_slots = (0..slots.len()).collect_set();
         for (slot, _) in entries.values() {
             free_slots.remove(slot);
         }
@@ -111,7 +113,7 @@ impl Manifest {
             folder: Arc::clone(folder),
             entries,
             free_slots,
-            unwritten: BTreeMap::new(),
+            unwritten: LiteMap::new(),
             needs_sync: false,
         })
     }

@@ -3,10 +3,12 @@
 //! Unless the store is read-only, recovery also writes. It removes temporary files, and makes durable what an
 //! interrupted run may have left only in the page cache. If the options accept lost writes, it gives the file a new stream.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+
+use bonsaidb_collections::LiteMap;
 
 use crate::btree::{BTreeFile, PackedTables};
 use crate::catalog::{Catalog, NEXT_TABLE_KEY, Tables};
@@ -428,7 +430,7 @@ impl StoredMetadata {
         let unreadable = || corrupted("its tables are unreadable");
         let table = |bytes: &[u8]| TableId::from_bytes(bytes).ok_or_else(unreadable);
         let read_tables = |scope: Scope| {
-            let mut names = BTreeMap::new();
+            let mut names = LiteMap::new();
             for row in published.range(scope.catalog_table(), ALL_KEYS, Direction::Ascending)? {
                 let (name, id) = row?;
                 let name = String::from_utf8(name)

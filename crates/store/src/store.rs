@@ -4,6 +4,8 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use bonsaidb_collections::{IteratorExt, sort};
+
 use crate::database::Database;
 use crate::disk_space::DiskSpace;
 use crate::error::{Error, Result};
@@ -82,7 +84,7 @@ impl Store {
                     lost.push(name);
                 }
             }
-            lost.sort_unstable();
+            sort(&mut lost);
             lost.dedup();
             wal.finish_recovery(&lost);
         }
@@ -213,7 +215,7 @@ impl Store {
                 databases.push(name);
             }
         }
-        databases.sort_unstable();
+        sort(&mut databases);
         Ok(databases)
     }
 
@@ -353,7 +355,7 @@ impl Store {
         lock(&self.registry.journals.databases)
             .iter()
             .cloned()
-            .collect()
+            .collect_vec()
     }
 
     /// Returns the folder that the store is in.
@@ -405,7 +407,7 @@ impl Store {
             commits: registry.commits.read(),
             log_syncs: wal.map_or_else(Durations::default, |wal| wal.syncs.read()),
             log_bytes: wal.map_or(0, Wal::bytes),
-            databases: databases.collect(),
+            databases: databases.collect_vec(),
         })
     }
 

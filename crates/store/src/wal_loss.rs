@@ -6,6 +6,8 @@
 
 use std::sync::atomic::Ordering;
 
+use bonsaidb_collections::sort;
+
 use crate::error::{Error, Result};
 use crate::fs::{WAL_FOLDER, check_name};
 use crate::ids::WalTime;
@@ -67,7 +69,7 @@ fn check(registry: &Registry, wal: &Wal) -> Result<Vec<String>> {
         return Ok(Vec::new());
     }
     failure.map_or(Ok(()), Err)?;
-    databases.sort_unstable();
+    sort(&mut databases);
     if !databases.is_empty() && !registry.options.accept_missing_log {
         let path = registry.folder.locate(WAL_FOLDER);
         return Err(wal

@@ -33,6 +33,10 @@ impl Worker {
 
     /// Requests a run of `work`: the running thread repeats, or a new one starts. Returns false if none could start.
     pub fn start(&self, work: impl Fn() + Send + 'static) -> bool {
+        self.start_boxed(Box::new(work))
+    }
+
+    fn start_boxed(&self, work: Box<dyn Fn() + Send>) -> bool {
         let mut state = lock(&self.state);
         state.is_requested = true;
         if state.is_running {

@@ -5,6 +5,8 @@
 //! 2. After admission every effect is a put or a delete: max merges are resolved, and appended keys are numbered.
 //! 3. `bytes` is the sum of the lengths of all keys and values.
 
+use bonsaidb_collections::sort_by_key;
+
 use crate::ids::TableId;
 use crate::key::Key;
 use crate::key_map::KeyMap;
@@ -77,7 +79,7 @@ impl Writes {
     pub(crate) fn append(&mut self, other: Self) {
         self.bytes += other.bytes;
         self.tables.extend(other.tables);
-        self.tables.sort_by_key(|(table, _)| *table);
+        sort_by_key(&mut self.tables, |(table, _)| *table);
     }
 
     pub(crate) fn remove(&mut self, table: TableId, key: &[u8]) {

@@ -9,34 +9,35 @@ use crate::Finding;
 use crate::workspace::Package;
 
 /// (package, rank, forbidden dependencies of a lower rank)
-const RANKS: [(&str, u8, &[&str]); 30] = [
-    ("bonsaidb-macros", 0, &[]),
-    ("bonsaidb-pot", 0, &[]),
-    ("bonsaidb-store", 0, &[]),
-    ("bonsaidb-core", 1, &["bonsaidb-store"]),
-    ("bonsaidb-search", 1, &[]),
-    ("bonsaidb-engine", 2, &[]),
-    ("bonsaidb-shard", 3, &["bonsaidb-store"]),
-    ("bonsaidb-local", 4, &[]),
-    ("bonsaidb-wire", 3, &["bonsaidb-engine", "bonsaidb-store"]),
+const RANKS: [(&str, u8, &[&str]); 31] = [
+    ("bonsaidb-collections", 0, &[]),
+    ("bonsaidb-macros", 1, &[]),
+    ("bonsaidb-pot", 1, &[]),
+    ("bonsaidb-store", 1, &[]),
+    ("bonsaidb-core", 2, &["bonsaidb-store"]),
+    ("bonsaidb-search", 2, &[]),
+    ("bonsaidb-engine", 3, &[]),
+    ("bonsaidb-shard", 4, &["bonsaidb-store"]),
+    ("bonsaidb-local", 5, &[]),
+    ("bonsaidb-wire", 4, &["bonsaidb-engine", "bonsaidb-store"]),
     (
         "bonsaidb-transfer",
-        4,
+        5,
         &["bonsaidb-engine", "bonsaidb-store"],
     ),
-    ("bonsaidb-files", 4, &["bonsaidb-engine", "bonsaidb-store"]),
+    ("bonsaidb-files", 5, &["bonsaidb-engine", "bonsaidb-store"]),
     (
         "bonsaidb-client",
-        5,
+        6,
         &["bonsaidb-engine", "bonsaidb-local", "bonsaidb-store"],
     ),
-    ("bonsaidb-cluster", 5, &[]),
-    ("bonsaidb-server", 6, &["bonsaidb-store"]),
-    ("bonsaidb-http", 7, &["bonsaidb-store"]),
-    ("bonsaidb-maintenance", 5, &["bonsaidb-wire"]),
-    ("bonsaidb-keystorage-s3", 5, &["bonsaidb-store"]),
-    ("bonsaidb-cli", 8, &["bonsaidb-store"]),
-    ("bonsaidb", 9, &["bonsaidb-store"]),
+    ("bonsaidb-cluster", 6, &[]),
+    ("bonsaidb-server", 7, &["bonsaidb-store"]),
+    ("bonsaidb-http", 8, &["bonsaidb-store"]),
+    ("bonsaidb-maintenance", 6, &["bonsaidb-wire"]),
+    ("bonsaidb-keystorage-s3", 6, &["bonsaidb-store"]),
+    ("bonsaidb-cli", 9, &["bonsaidb-store"]),
+    ("bonsaidb", 10, &["bonsaidb-store"]),
     ("bonsaidb-examples", EXAMPLES, &[]),
     ("small-examples", EXAMPLES, &["bonsaidb-store"]),
     ("bonsaidb-todo", EXAMPLES, &["bonsaidb-store"]),
@@ -50,10 +51,10 @@ const RANKS: [(&str, u8, &[&str]); 30] = [
     ("bonsaidb-fuzz", TOOLS, &[]),
 ];
 
-const EXAMPLES: u8 = 10;
-const TOOLS: u8 = 11;
+const EXAMPLES: u8 = 11;
+const TOOLS: u8 = 12;
 /// The rank of packages that depend on a tool.
-const PEERS: u8 = 12;
+const PEERS: u8 = 13;
 
 /// Checks the dependencies of all packages.
 pub(crate) fn check(packages: &[Package]) -> Vec<Finding> {

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use serde::{Deserialize, Serialize};
+use bonsaidb_collections::IteratorExt;
+use serde::Serialize;
 use sha2::{Digest, Sha256};
 
 use super::{CollectionDefinition, Schematic};
@@ -18,7 +19,8 @@ const PART_BYTES: usize = 10;
 const PATH_BYTES_MAX: usize = 4 << 10;
 
 /// The types of a client, or of another node. They grant nothing, and are not stored. A caller without types has none.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct CallerTypes {
     /// The type of each collection that the caller knows.
     pub collections: BTreeMap<CollectionName, Arc<DocumentType>>,
@@ -95,7 +97,7 @@ impl CallerTypes {
             // A leader caches the types of all clients by it, so it must cover all that counts.
             let types = self.all();
             let types = types.map(|(name, version, ty)| (name, version, ty.reader_fingerprint()));
-            let types: Vec<_> = types.collect();
+            let types = types.collect_vec();
             hash(&(self.collections.len(), types, &self.ids, &self.keys))
         })
     }
@@ -105,7 +107,7 @@ impl CallerTypes {
     /// # Errors
     ///
     /// [`Error::LimitExceeded`].
-    #[inline] // The default build does not use it.
+    #[cfg(feature = "protocol")]
     pub fn encode(&self) -> Result<Vec<u8>> {
         let description = serialization::to_vec(self).map_err(Error::limit_exceeded)?;
         check_size(description.len()).map(|()| description)
@@ -116,7 +118,7 @@ impl CallerTypes {
     /// # Errors
     ///
     /// [`Error::LimitExceeded`], [`Error::Protocol`].
-    #[inline] // The default build does not use it.
+    #[cfg(feature = "protocol")]
     pub fn decode(description: &[u8]) -> Result<(Self, usize)> {
         check_size(description.len())?;
         let types = serialization::from_slice::<Self>(description).map_err(Error::protocol)?;

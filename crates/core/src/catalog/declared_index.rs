@@ -1,5 +1,7 @@
 //! The run-time side of `#[index(..)]`: the constant that the derive generates, and its binding to the collection.
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::Result;
 use crate::catalog::index::{Entries, IndexColumn, IndexDefinition, IndexReduction, ReductionKind};
 use crate::expr::evaluate::{Contents, Evaluator, Predicate};
@@ -88,7 +90,7 @@ impl Declaration {
             KeyLayout::Composite(fields) if self.columns.len() > 1 => fields
                 .iter()
                 .map(|field| (&field.layout, field.length))
-                .collect(),
+                .collect_vec(),
             _ => vec![(layout, length)],
         };
         Ok(BoundIndex {

@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::catalog::ids::{next_id_of, reencode_id};
 use crate::catalog::keep::Keeper;
 use crate::catalog::search::SearchDefinition;
@@ -184,7 +186,7 @@ impl CollectionDefinition {
     /// Returns the description of its documents. The first call runs the program's `Deserialize`.
     pub fn document_type(&self) -> &Arc<DocumentType> {
         self.document_type.get_or_init(|| {
-            let removed = self.removed.iter().map(|path| (*path).into()).collect();
+            let removed = self.removed.iter().map(|path| (*path).into()).collect_vec();
             let contents = self.describe(|reflection| reflection.contents.first());
             Arc::new(DocumentType::new(
                 self.version,

@@ -3,6 +3,8 @@
 use std::ops::Bound::Unbounded;
 use std::sync::Arc;
 
+use bonsaidb_collections::{IteratorExt, sort};
+
 use crate::catalog::shared_index::SharedIndex;
 use crate::catalog::{Schematic, Serialized};
 use crate::value::document::DocumentId;
@@ -76,8 +78,8 @@ impl ForeignKey {
             let mut field = Vec::new();
             self.field_key(key, &mut field).map(|()| field)
         };
-        let mut fields = keys.iter().filter_map(first).collect::<Vec<_>>();
-        fields.sort_unstable();
+        let mut fields = keys.iter().filter_map(first).collect_vec();
+        sort(&mut fields);
         fields
     }
 

@@ -1,6 +1,8 @@
 //! The eager secondary index that `#[expires]` or `#[references]` adds to a collection. It has no Rust type, so that a
 //! program compiles only the function that reads the field.
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::Result;
 use crate::catalog::index::IndexDefinition;
 use crate::catalog::reductions::{Count, Reduction};
@@ -83,7 +85,7 @@ impl Serialized for ImplicitIndex {
             key: key.into(),
             value: one.clone().into(),
         });
-        Ok(mappings.collect())
+        Ok(mappings.collect_vec())
     }
 
     fn check_document(&self, document: &BorrowedDocument<'_>) -> Result<(), Error> {

@@ -2,8 +2,9 @@
 //! program has a second struct for a collection. The engine treats such a request like that of another program.
 
 use std::any::TypeId;
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
+
+use bonsaidb_collections::{IteratorExt, LiteMap};
 
 use super::definition::CollectionFunctions;
 use super::{CallerTypes, Collection, Schematic};
@@ -40,7 +41,7 @@ pub(crate) enum Depends {
 
 /// The types of the schema with those of each combination of other Rust types.
 #[derive(Default)]
-pub(super) struct OtherTypes(Mutex<BTreeMap<Vec<TypeId>, Combined>>);
+pub(super) struct OtherTypes(Mutex<LiteMap<Vec<TypeId>, Combined>>);
 
 /// With whether all of the other types have a description. A generic or hand-written one has none.
 type Combined = (Arc<CallerTypes>, bool);
@@ -59,7 +60,7 @@ impl Schematic {
         uses: &[(&CollectionName, Depends)],
     ) -> Result<Option<Arc<CallerTypes>>> {
         let own = self.caller_types();
-        let mut chosen = BTreeMap::<&CollectionName, (&CollectionName, Fingerprint, bool)>::new();
+        let mut chosen = LiteMap::<&CollectionName, (&CollectionName, Fingerprint, bool)>::new();
         for &(name, depends) in uses.iter().filter(|one| one.0.rust_type().is_some()) {
             let (types, is_described) = self.with_types(&[name]);
             let (fingerprint, ty) = (types.fingerprint(), types.collections.get(name));
@@ -87,7 +88,7 @@ impl Schematic {
                 _ => _ = chosen.insert(name, (name, fingerprint, is_binding)),
             }
         }
-        let names: Vec<_> = chosen.into_values().map(|(name, ..)| name).collect();
+        let names = chosen.values().map(|chosen| chosen.0).collect_vec();
         let (types, _) = self.with_types(&names);
         Ok((types.fingerprint() != own.fingerprint()).then_some(types))
     }
@@ -108,7 +109,7 @@ impl Schematic {
         let own = self.caller_types();
         let others = || names.iter().filter(|name| self.lacks_type_of(name));
         let ids = others().filter_map(|name| Some((name.rust_type()?.id)()));
-        let key: Vec<_> = ids.collect();
+        let key = ids.collect_vec();
         if key.is_empty() {
             return (Arc::clone(own), true);
         }

@@ -4,6 +4,9 @@
 use std::collections::{BTreeSet, HashSet, VecDeque};
 
 pub use crate::catalog::foreign_key::{Clear, ForeignKey, OnDelete};
+
+use bonsaidb_collections::IteratorExt;
+
 use crate::catalog::implicit_index::ImplicitIndex;
 use crate::catalog::index::{Entries, IndexColumn, IndexDefinition, IndexReduction, ReductionKind};
 use crate::catalog::{Collection, Ref, Schematic};
@@ -131,7 +134,7 @@ macro_rules! lists {
             const CARDINALITY: Cardinality = Cardinality::Many;
 
             fn index_keys(&self) -> Result<Vec<Vec<u8>>> {
-                self.iter().map(encode).collect()
+                self.iter().map(encode).try_collect_vec()
             }
         }
 

@@ -1,8 +1,9 @@
 //! `Schematic`: the registry of a schema's collections, views and constraints, by name and by type.
 
 use std::any::TypeId;
-use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
+
+use bonsaidb_collections::{IteratorExt, LiteMap};
 
 use crate::catalog::attachments::AttachmentDefinition;
 use crate::catalog::definition::{CollectionDefinition, CollectionFunctions, DescribedCollection};
@@ -24,13 +25,13 @@ pub struct Schematic {
     /// The name of the schema.
     pub name: SchemaName,
     pub(super) collection_types: Vec<TypeId>,
-    collections: BTreeMap<CollectionName, CollectionDefinition>,
+    collections: LiteMap<CollectionName, CollectionDefinition>,
     has_encryption_keys: bool,
-    view_types: BTreeMap<TypeId, ViewName>,
-    views: BTreeMap<ViewName, Box<dyn Serialized>>,
+    view_types: LiteMap<TypeId, ViewName>,
+    views: LiteMap<ViewName, Box<dyn Serialized>>,
     /// Each collection's views in definition order. The collection may not be defined yet, since one
     /// may define views of another.
-    views_by_collection: BTreeMap<CollectionName, Vec<ViewName>>,
+    views_by_collection: LiteMap<CollectionName, Vec<ViewName>>,
     attachments: Vec<AttachmentDefinition>,
     upgrades: Vec<BeginUpgrade>,
     foreign_keys: Vec<ForeignKey>,
@@ -41,7 +42,7 @@ pub struct Schematic {
     caller_types: OnceLock<Arc<CallerTypes>>,
     pub(super) other_types: OtherTypes,
     #[cfg(feature = "access")]
-    pub(crate) policies: BTreeMap<CollectionName, super::rules::Policy>,
+    pub(crate) policies: LiteMap<CollectionName, super::rules::Policy>,
 }
 
 impl Schematic {
@@ -76,7 +77,7 @@ impl Schematic {
             .foreign_keys
             .iter()
             .map(|key| (key.index.collection.clone(), key.field, key.target.clone()));
-        schematic.links = Some(Links::connect(sources.collect(), keys.collect()));
+        schematic.links = Some(Links::connect(sources.collect_vec(), keys.collect_vec()));
         Ok(schematic)
     }
 
@@ -121,7 +122,7 @@ impl Schematic {
     #[must_use]
     pub fn without_views(&self) -> Self {
         let mut collections = self.collections.clone();
-        for collection in collections.values_mut() {
+        for (_, collection) in &mut collections {
             collection.search = None;
         }
         Self {
@@ -303,11 +304,11 @@ impl Schematic {
         Self {
             name,
             collection_types: Vec::new(),
-            collections: BTreeMap::new(),
+            collections: LiteMap::new(),
             has_encryption_keys: false,
-            view_types: BTreeMap::new(),
-            views: BTreeMap::new(),
-            views_by_collection: BTreeMap::new(),
+            view_types: LiteMap::new(),
+            views: LiteMap::new(),
+            views_by_collection: LiteMap::new(),
             attachments: Vec::new(),
             upgrades: Vec::new(),
             foreign_keys: Vec::new(),
@@ -317,7 +318,7 @@ impl Schematic {
             caller_types: OnceLock::new(),
             other_types: OtherTypes::default(),
             #[cfg(feature = "access")]
-            policies: BTreeMap::new(),
+            policies: LiteMap::new(),
         }
     }
 
@@ -486,7 +487,7 @@ impl Schematic {
 crate::support::debug_fields!(self => Schematic {
     name: self.name,
     collections: self.collections.keys(),
-    views: self.views.keys(),
+    views: self.views.keys().collect_vec(),
 });
 
 /// A handle that knows the schema of its database.

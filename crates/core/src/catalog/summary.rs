@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use bonsaidb_collections::IteratorExt;
+use serde::Serialize;
 
 use crate::catalog::search::SearchDefinition;
 use crate::catalog::{Schematic, ViewUpdatePolicy};
@@ -10,7 +11,8 @@ use crate::value::key::KeyDescription;
 use crate::value::names::{CollectionName, SchemaName, ViewName};
 
 /// A summary of a schema.
-#[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
+#[derive(Debug, Eq, PartialEq, Clone, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct SchemaSummary {
     /// The name of the schema.
     pub name: SchemaName,
@@ -39,20 +41,21 @@ impl From<&Schematic> for SchemaSummary {
                 views: schematic
                     .views_in_collection(name)
                     .map(|view| (view.view_name(), ViewSummary::from(view)))
-                    .collect(),
+                    .collect_map(),
                 search: collection.search.clone(),
             };
             (name.clone(), summary)
         });
         Self {
             name: schematic.name.clone(),
-            collections: collections.collect(),
+            collections: collections.collect_map(),
         }
     }
 }
 
 /// A summary of a collection.
-#[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
+#[derive(Debug, Eq, PartialEq, Clone, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct CollectionSummary {
     /// The name of the collection.
     pub name: CollectionName,
@@ -77,7 +80,8 @@ impl CollectionSummary {
 }
 
 /// A summary of a view.
-#[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
+#[derive(Debug, Eq, PartialEq, Clone, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct ViewSummary {
     /// The name of the view.
     pub name: ViewName,
@@ -101,7 +105,8 @@ impl From<&dyn super::Serialized> for ViewSummary {
 }
 
 /// A database of a storage.
-#[derive(Debug, Clone, Eq, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Eq, PartialEq, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct Database {
     /// The name of the database.
     pub name: String,

@@ -2,6 +2,8 @@
 
 use std::collections::HashSet;
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::Result;
 use crate::catalog::versions;
 use crate::value::ignored::ignored_paths;
@@ -32,7 +34,7 @@ pub(crate) fn find(
         };
         parse(&round_trip(&[marker, &pot.ok()?].concat()).ok()?).ok()
     })?;
-    let mut paths: Vec<_> = paths.iter().map(|names| names.join(".")).collect();
+    let mut paths = paths.iter().map(|names| names.join(".")).collect_vec();
     let mut listed = HashSet::new();
     paths.retain(|path| listed.insert(path.clone()));
     Ok(paths)

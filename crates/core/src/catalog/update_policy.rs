@@ -3,7 +3,7 @@
 
 use std::fmt::{self, Debug, Display};
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 /// The point at which a view's index is updated. A unique view refuses a second document with the same key, in any
 /// transaction:
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 /// use bonsaidb_core::schema::{Collection, SerializedCollection};
 /// use bonsaidb_local::Database;
 /// use bonsaidb_local::config::{Builder, StorageConfiguration};
-/// use serde::{Deserialize, Serialize};
+/// use serde::{Serialize};
 ///
 /// #[derive(Debug, Clone, Serialize, Deserialize, Collection)]
 /// #[collection(name = "users", views = [UsersByName])]
@@ -43,7 +43,8 @@ use serde::{Deserialize, Serialize};
 /// # Ok(())
 /// # }
 /// ```
-#[derive(Debug, Copy, Clone, Eq, PartialEq, Default, Serialize, Deserialize)]
+#[derive(Debug, Copy, Clone, Eq, PartialEq, Default, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum ViewUpdatePolicy {
     /// On the next query.
     #[default]

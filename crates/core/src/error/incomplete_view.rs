@@ -2,7 +2,8 @@
 
 use std::fmt::{self, Display};
 
-use serde::{Deserialize, Serialize};
+use bonsaidb_collections::IteratorExt;
+use serde::Serialize;
 
 use super::display;
 use crate::value::document::DocumentId;
@@ -12,7 +13,8 @@ use crate::value::names::ViewName;
 const SHOWN_MAX: usize = 10;
 
 /// The documents that a view could not index: they are damaged, do not decode as the collection's type, or emit too long a key.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct IncompleteView {
     /// The view.
     pub view: ViewName,
@@ -43,7 +45,7 @@ impl Display for IncompleteView {
                 .iter()
                 .take(SHOWN_MAX)
                 .map(|(id, _)| display::Id(id).to_string());
-            let ids = ids.collect::<Vec<_>>();
+            let ids = ids.collect_vec();
             let more = if *count > ids.len() as u64 {
                 ", .."
             } else {

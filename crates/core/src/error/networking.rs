@@ -1,12 +1,13 @@
 //! The version of the client-server protocol, and the error type for timeouts and lost connections.
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 /// The version of the client-server protocol. The handshake rejects other versions.
 pub const CURRENT_PROTOCOL_VERSION: &str = "bonsaidb.10";
 
 /// A transport-level failure.
-#[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
+#[derive(Clone, Debug, Serialize, thiserror::Error)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum Error {
     /// The response does not match the request.
     #[error("the server sent an unexpected response: {0}")]

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 /// The details of [`Error::QuotaExceeded`](super::Error::QuotaExceeded). Each size is the limit, in bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, thiserror::Error)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 #[non_exhaustive]
 pub enum QuotaExceeded {
     /// The size of all documents and attachments.

@@ -42,7 +42,8 @@ fn document(header: &Header) -> String {
 }
 
 /// The fields of a [`ViewName`], and one more.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 struct ViolatedView {
     collection: CollectionName,
     name: Name,
@@ -59,6 +60,7 @@ pub(super) fn serialize<S: Serializer>(view: &ViewName, serializer: S) -> Result
     view.serialize(serializer)
 }
 
+#[cfg(feature = "protocol")]
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<ViewName, D::Error> {

@@ -4,14 +4,15 @@
 
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::Error;
 use crate::value::document::DocumentId;
 use crate::value::names::CollectionName;
 
 /// The request to migrate the next batch of documents. It may be repeated.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct MigrationStep {
     /// The collection.
     pub collection: CollectionName,
@@ -24,7 +25,8 @@ pub struct MigrationStep {
 }
 
 /// The progress of a migration in one shard. The default is its beginning.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct MigrationPosition {
     /// The last document that was examined.
     pub after: Option<DocumentId>,
@@ -35,7 +37,8 @@ pub struct MigrationPosition {
 }
 
 /// The result of a [`MigrationStep`].
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct MigratedBatch {
     /// The number of rewritten documents.
     pub converted: u64,

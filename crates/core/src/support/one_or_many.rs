@@ -3,6 +3,7 @@
 use std::ops::{Deref, DerefMut};
 use std::slice;
 
+use bonsaidb_collections::IteratorExt;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A list that may hold one item inline. Both forms are serialized as a sequence.
@@ -45,7 +46,7 @@ impl<T> FromIterator<T> for OneOrMany<T> {
         let mut items = items.into_iter().fuse();
         match [items.next(), items.next()] {
             [Some(only), None] => Self::One(only),
-            first => Self::Many(first.into_iter().flatten().chain(items).collect()),
+            first => Self::Many(first.into_iter().flatten().chain(items).collect_vec()),
         }
     }
 }

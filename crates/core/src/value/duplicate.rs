@@ -2,10 +2,11 @@
 //!
 //! BonsaiDb 0.5 prescribes the fields of that error, and none has room for these. So the private part of the view's `Name` carries them.
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 /// A key that two documents have in a unique view.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct Duplicate {
     /// The fields of an `#[index]`, as in `team, title`. Empty for a hand-written view.
     pub fields: String,
@@ -18,7 +19,8 @@ pub struct Duplicate {
 }
 
 /// The two documents of a [`Duplicate`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum KeyHolders {
     /// A write gives one the key that the other has already.
     WrittenAndStored,

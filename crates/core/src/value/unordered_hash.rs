@@ -2,6 +2,8 @@
 //!
 //! Descriptions of types store them, so they are the same in each run and each release.
 
+use bonsaidb_collections::{IteratorExt, sort_by_key};
+
 use super::serialization::Value;
 
 /// Returns a hash of a whole value.
@@ -18,8 +20,8 @@ pub(crate) fn of_shape(value: &Value) -> u64 {
 ///
 /// The samples must be equal apart from their order.
 pub(crate) fn of_order(samples: &[&Value]) -> u64 {
-    let mut rows: Vec<_> = samples.iter().map(|sample| children(sample)).collect();
-    let hashes = |row: &[(u64, &Value)]| row.iter().map(|child| child.0).collect::<Vec<_>>();
+    let mut rows = samples.iter().map(|sample| children(sample)).collect_vec();
+    let hashes = |row: &[(u64, &Value)]| row.iter().map(|child| child.0).collect_vec();
     let first = rows.first().map(|row| hashes(row)).unwrap_or_default();
     let is_ordered = matches!(samples.first(), Some(Value::List(all)) if all.len() > 1)
         && rows.iter().all(|row| hashes(row) == first);
@@ -28,12 +30,12 @@ pub(crate) fn of_order(samples: &[&Value]) -> u64 {
         order = fnv(first.iter().flat_map(|hash| hash.to_le_bytes()));
     } else {
         for row in &mut rows {
-            row.sort_by_key(|child| child.0);
+            sort_by_key(row, |child| child.0);
         }
     }
     for index in 0..first.len() {
         let column = rows.iter().filter_map(|row| Some(row.get(index)?.1));
-        let below = of_order(&column.collect::<Vec<_>>());
+        let below = of_order(&column.collect_vec());
         if below != 0 {
             let parts = [order, index as u64, below];
             order = fnv(parts.into_iter().flat_map(u64::to_le_bytes));
@@ -45,11 +47,11 @@ pub(crate) fn of_order(samples: &[&Value]) -> u64 {
 /// Returns the elements, or the keys and the values. Each has a hash, by which it is found in another sample.
 fn children(value: &Value) -> Vec<(u64, &Value)> {
     match value {
-        Value::List(all) => all.iter().map(|one| (of_value(one), one)).collect(),
+        Value::List(all) => all.iter().map(|one| (of_value(one), one)).collect_vec(),
         Value::Map(all) => all
             .iter()
             .flat_map(|(key, value)| [key, value].map(|part| (of_value(key), part)))
-            .collect(),
+            .collect_vec(),
         _ => Vec::new(),
     }
 }

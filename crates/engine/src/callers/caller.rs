@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::catalog::{CallerTypes, Schematic, Serialized, versions};
 use bonsaidb_core::internal::expr::syntax::{Filter, Join, Order, Segment, Test};
@@ -75,7 +76,7 @@ impl Caller {
             },
             previous: previous
                 .filter_map(|(_, previous)| context.mismatches.get(previous, ty, &recorded))
-                .collect(),
+                .collect_vec(),
             own,
         };
         let layout = &context.schematic.collection(name)?.layout;

@@ -13,6 +13,7 @@
 #[allow(clippy::wildcard_enum_match_arm)] // filters are not exhaustive
 mod caller;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
@@ -166,8 +167,9 @@ impl<'a> TypeCheck<'a> {
             Read::NewIds(collection, _) => return self.caller(collection).and_then(|_| execute()),
             Read::Documents(keys) => {
                 let runs = keys.chunk_by(|one, next| one.0 == next.0);
-                let callers = runs.map(|run| Ok((self.caller(&run[0].0)?, run.len())));
-                let (callers, result) = (callers.collect::<Result<Vec<_>>>()?, execute()?);
+                let callers =
+                    runs.map(|run| self.caller(&run[0].0).map(|caller| (caller, run.len())));
+                let (callers, result) = (callers.try_collect_vec()?, execute()?);
                 if let ReadValue::Documents(found) = &result.found {
                     let mut found = found.iter();
                     for (caller, count) in callers {

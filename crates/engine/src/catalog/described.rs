@@ -1,6 +1,7 @@
 //! The reconstruction of a schema from the metadata stored in a database, so that tools without the application's Rust
 //! types can open it read-only.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::document::BorrowedDocument;
 use bonsaidb_core::internal::catalog::DescribedCollection;
@@ -10,7 +11,7 @@ use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::view::{self, ViewUpdatePolicy, map};
 use bonsaidb_core::schema::{CollectionName, SchemaName, Schematic, ViewName};
 use bonsaidb_store::Snapshot;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use super::description::Description;
 use super::step_records::StepRecords;
@@ -22,7 +23,8 @@ use crate::views::stored_views;
 const POT: &str = "pot";
 
 /// The stored descriptions of a database. They can be sent as JSON.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct DescribedSchema {
     name: SchemaName,
     collections: Vec<(
@@ -58,7 +60,7 @@ impl DescribedSchema {
         Ok(Self {
             name,
             collections,
-            views: views.collect(),
+            views: views.collect_vec(),
         })
     }
 
@@ -67,7 +69,8 @@ impl DescribedSchema {
         let collections = (self.collections.iter())
             .map(|(name, description, _)| describe(name.clone(), description.as_ref()));
         let views = self.views.into_iter().map(|view| Box::new(view) as _);
-        let mut schematic = Schematic::described(self.name, collections.collect(), views.collect());
+        let mut schematic =
+            Schematic::described(self.name, collections.collect_vec(), views.collect_vec());
         for (name, _, search) in self.collections {
             schematic.collection_mut(&name)?.search = search;
         }
@@ -102,7 +105,8 @@ fn format(description: Option<&Description>) -> Option<&'static str> {
 }
 
 /// A view without its functions.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 struct View {
     name: ViewName,
     description: Option<Description>,

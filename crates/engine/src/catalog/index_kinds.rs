@@ -4,6 +4,7 @@
 #[cfg(test)]
 mod tests;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_store::{Plan, Scope, Snapshot};
 
@@ -44,6 +45,6 @@ pub fn drop_indexes(plan: &mut Plan<'_>, scope: Scope) -> Result<()> {
 
 pub(super) fn table_update(schematic: Option<&Schematic>) -> TableUpdate {
     let update = |kind: &&dyn IndexKind| kind.table_update(schematic);
-    let updates = KINDS.iter().map(update).collect::<Vec<_>>();
+    let updates = KINDS.iter().map(update).collect_vec();
     Box::new(move |plan, scope| updates.iter().try_for_each(|update| update(plan, scope)))
 }

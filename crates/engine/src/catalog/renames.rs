@@ -4,6 +4,7 @@
 //! 2. An engine that cannot run a rename refuses the new collection, which would seem empty.
 //! 3. The indexes of the new collection begin again: the replicated ones in that transaction, and those of a node at its next opening.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::StepFailure;
 use bonsaidb_core::internal::catalog::steps::Rename;
@@ -44,7 +45,7 @@ pub(crate) fn run(database: &str, store: &store::Database, schematic: &Schematic
             return Err(core::Error::unavailable("the database has no tables yet").into());
         };
         StepRecords::update(plan, meta, |records, plan| {
-            for rename in records.pending_renames(schematic).collect::<Vec<_>>() {
+            for rename in records.pending_renames(schematic).collect_vec() {
                 let has_moved = can_move(plan, database, rename)?;
                 if has_moved {
                     documents::rename(plan, meta, &rename.former, &rename.new)?;
@@ -152,7 +153,7 @@ pub(crate) fn reset_local_tables(
             format!("{SEARCH_PREFIX}{}", new.encoded()),
         ];
         store.derive(|plan| {
-            drop_tables(plan, Scope::Node, |name, _| {
+            drop_tables(plan, Scope::Node, &|name, _| {
                 obsolete.iter().any(|one| one == name)
             })?;
             views::reset(plan, schematic, new, Scope::Node)?;

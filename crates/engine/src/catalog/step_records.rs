@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::StepFailure;
 use bonsaidb_core::internal::catalog::steps::{Rename, Step, StepAction};
@@ -219,7 +220,7 @@ impl StepRecords {
             state,
             documents: self.steps.get(name).map_or(0, |record| record.documents),
         };
-        let pending = self.pending(schematic).collect::<Vec<_>>();
+        let pending = self.pending(schematic).collect_vec();
         let mut listed = Vec::new();
         for Step { name, .. } in schematic.steps() {
             let state = match self.failure(database, name) {

@@ -71,7 +71,7 @@ pub(crate) fn drop_damaged_indexes(store: &store::Database) -> Result<bool> {
     );
     store.derive(|plan| {
         plan.use_reserve();
-        drop_tables(plan, Scope::Node, |_, _| true)
+        drop_tables(plan, Scope::Node, &|_, _| true)
     })?;
     if has_eager {
         store.transact(|plan| {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use bonsaidb_collections::sort_by_key;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::request::change::{Change, Discontinuity};
 use bonsaidb_core::internal::request::page::SnapshotId;
@@ -151,7 +152,7 @@ impl TransactionLog {
         mut both: [&Snapshot; 2],
         documents: TableId,
     ) -> Result<Option<BTreeSet<DocumentId>>> {
-        both.sort_by_key(|snapshot| snapshot.sequence());
+        sort_by_key(&mut both, |snapshot| snapshot.sequence());
         self.changed(both[1], both.map(Snapshot::sequence), documents)
     }
 

@@ -4,10 +4,10 @@
 //! An engine holds table ids. When replication changes the tables it is *outdated*, and its owner opens a successor, which
 //! [`Engine::newest`] finds.
 
-use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
+use bonsaidb_collections::{IteratorExt, LiteMap};
 use bonsaidb_core as core;
 use bonsaidb_core::internal::request::query::{Query, Yields};
 use bonsaidb_core::schema::{Schematic, ViewName};
@@ -47,7 +47,7 @@ pub struct Engine {
     context: Arc<Context>,
     /// The indexes of all kinds.
     pub indexes: Indexes,
-    views: BTreeMap<ViewName, Arc<ViewIndex>>,
+    views: LiteMap<ViewName, Arc<ViewIndex>>,
     /// The key-value store.
     pub key_value: Arc<KeyValueStore>,
     /// The write path.
@@ -143,7 +143,7 @@ impl Engine {
 
         let snapshot = store.snapshot()?;
         let table = |name| replicated_table(&snapshot, name);
-        let mut collections = BTreeMap::new();
+        let mut collections = LiteMap::new();
         for name in schematic.collections() {
             let has_lazy_views = KINDS
                 .iter()
@@ -199,7 +199,9 @@ impl Engine {
         };
         let indexes = Indexes::open(KINDS, &context, snapshot, previous)?;
         let views = indexes.of_type::<ViewIndex>();
-        let views = views.map(|view| (view.name.clone(), view)).collect();
+        let views = views
+            .map(|view| (view.name.clone(), view))
+            .collect_lite_map();
         let key_value = Arc::new(KeyValueStore::new(&context, snapshot));
         Ok(Self {
             writer: Writer::new(Arc::clone(&context), Arc::clone(&key_value), &views),
@@ -420,7 +422,7 @@ impl Engine {
         self.indexes
             .iter()
             .map(|index| index.statistics(snapshot.as_ref()))
-            .collect()
+            .collect_vec()
     }
 }
 

@@ -6,6 +6,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::ViewName;
@@ -36,7 +37,7 @@ pub(super) fn start(engine: &Arc<Engine>) {
             index: index.name.clone(),
             skipped: None,
         })
-        .collect::<Vec<_>>();
+        .collect_vec();
     let has_cascades =
         engine.schematic.is_governed() && !engine.schematic.foreign_keys().is_empty();
     if (has_cascades || !sweepers.is_empty()) && !engine.options.read_only {
@@ -136,10 +137,7 @@ impl Sweeper {
         let (Some(first), Some(last)) = (entries.first(), entries.last()) else {
             return Ok(next.into_iter().chain(retry).min());
         };
-        let ids = entries
-            .iter()
-            .map(|entry| entry.id.clone())
-            .collect::<Vec<_>>();
+        let ids = entries.iter().map(|entry| entry.id.clone()).collect_vec();
         match self.delete_some(engine, &ids) {
             Err(error) if is_of_document(&error) => {
                 if self.skipped.is_none() {

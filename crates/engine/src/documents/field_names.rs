@@ -9,6 +9,7 @@
 
 use std::sync::{Arc, RwLock};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_pot::{Dictionary, Unstripped};
@@ -37,7 +38,7 @@ impl FieldNames {
         let tables = [META_TABLE, &name]
             .into_iter()
             .filter_map(find_table)
-            .collect();
+            .collect_vec();
         Self {
             tables,
             key: name.into_bytes(),

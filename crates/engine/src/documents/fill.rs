@@ -10,6 +10,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
+use bonsaidb_collections::{IteratorExt, sort};
 use bonsaidb_core as core;
 use bonsaidb_core::internal::catalog::CollectionDefinition;
 use bonsaidb_core::internal::value::types::{
@@ -56,7 +57,7 @@ impl ComputedFields {
                 let changed = differences.filter(|one| one.change == Change::DefaultChanged);
                 paths.extend(changed.map(|one| one.field()));
             }
-            paths.sort_unstable();
+            sort(&mut paths);
             paths.dedup();
             if !paths.is_empty() {
                 found.push(VersionFields {
@@ -157,7 +158,7 @@ impl Filled {
             fields: fields
                 .paths()
                 .map(|(version, path)| (version, path.clone()))
-                .collect(),
+                .collect_vec(),
         }
     }
 

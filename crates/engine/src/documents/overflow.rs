@@ -6,6 +6,7 @@
 
 use std::borrow::Cow;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_store::{self as store, Plan, Read, TableId, VALUE_BYTES_MAX};
 
 use super::packing::{PLAIN, Packing, damaged};
@@ -33,7 +34,10 @@ pub const fn piece_count(length: usize) -> usize {
 
 /// Splits contents into uncompressed pieces.
 pub(crate) fn split(contents: &[u8]) -> Vec<Vec<u8>> {
-    contents.chunks(PIECE_BYTES).map(<[u8]>::to_vec).collect()
+    contents
+        .chunks(PIECE_BYTES)
+        .map(<[u8]>::to_vec)
+        .collect_vec()
 }
 
 /// Encodes contents as pieces, and returns the union of their encoding bits.
@@ -42,13 +46,13 @@ pub(crate) fn split(contents: &[u8]) -> Vec<Vec<u8>> {
 pub(crate) fn encode(packing: &Packing, contents: &[u8]) -> (u8, Vec<Vec<u8>>) {
     let pieces = contents.chunks(PIECE_BYTES);
     let pieces = pieces.map(|piece| packing.encode(piece));
-    let pieces = pieces.collect::<Vec<_>>();
+    let pieces = pieces.collect_vec();
     let encodings = pieces.iter().fold(PLAIN, |all, (one, _)| all | one);
     let stored = |(encoding, piece): (u8, Cow<'_, [u8]>)| match encodings {
         PLAIN => piece.into_owned(),
         _ => [&[encoding], &*piece].concat(),
     };
-    (encodings, pieces.into_iter().map(stored).collect())
+    (encodings, pieces.into_iter().map(stored).collect_vec())
 }
 
 /// Replaces overflow contents of length `before`, which is 0 if there were none.

@@ -2,6 +2,7 @@
 
 use std::ops::{Bound, ControlFlow};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::connection;
 use bonsaidb_core::connection::{Range, Sort};
@@ -248,7 +249,7 @@ impl Documents<'_, store::Snapshot> {
         let mut page = Page::default();
         if self.collection.documents != ABSENT {
             page.documents.reserve(ids.len());
-            let keys = ids.iter().map(|id| &id[..]).collect::<Vec<_>>();
+            let keys = ids.iter().map(|id| &id[..]).collect_vec();
             self.reader
                 .visit_many(self.collection.documents, &keys, |position, stored| {
                     let document = stored

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::value::types::{
     Absent, Change, DocumentType, Fingerprint, Type, compare,
 };
@@ -216,7 +217,7 @@ struct Portable {
 impl From<RecordedTypes> for Portable {
     fn from(RecordedTypes { entries, expiry }: RecordedTypes) -> Self {
         let portable = |entry: Entry| (Arc::unwrap_or_clone(entry.ty), entry.mark != Mark::Free);
-        let types = entries.into_iter().map(portable).collect();
+        let types = entries.into_iter().map(portable).collect_vec();
         Self { types, expiry }
     }
 }

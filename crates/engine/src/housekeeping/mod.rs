@@ -5,11 +5,11 @@ mod repair;
 mod rounds;
 mod trim;
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
+use bonsaidb_collections::{IteratorExt, LiteMap, sort_by};
 use bonsaidb_core::schema::CollectionName;
 
 use self::backlog::Backlog;
@@ -47,7 +47,7 @@ pub struct Housekeeper {
     /// The housekeeper of the current engine, which takes over scheduled work.
     current: Arc<Mutex<Weak<Self>>>,
     /// One for each collection with an index that follows the writes.
-    backlogs: BTreeMap<CollectionName, Backlog>,
+    backlogs: LiteMap<CollectionName, Backlog>,
     /// Set while a job waits to build such indexes.
     is_build_queued: AtomicBool,
     /// The number of changed documents and keys.
@@ -114,7 +114,7 @@ impl Housekeeper {
                 .iter()
                 .filter(|index| index.follows_writes())
                 .map(|index| (index.name().collection.clone(), Backlog::default()))
-                .collect(),
+                .collect_lite_map(),
             is_build_queued: AtomicBool::new(false),
             // The first write triggers a trim, so that short-lived programs trim too.
             written: AtomicU64::new(TRIM_EVERY - 1),
@@ -140,14 +140,14 @@ impl Housekeeper {
             let this = Arc::clone(self);
             options.jobs.spawn(move || drop(this.count_backlogs()));
         }
-        let mut indexes = self.indexes.iter().cloned().collect::<Vec<_>>();
+        let mut indexes = self.indexes.iter().cloned().collect_vec();
         indexes
             .retain(|index| !options.read_only && index.needs_long_build(context).unwrap_or(false));
         if indexes.is_empty() {
             return;
         }
         // Eager indexes go first, because writes wait for them.
-        crate::sort::sort_by(&mut indexes, |one, other| {
+        sort_by(&mut indexes, |one, other| {
             other.is_eager().cmp(&one.is_eager())
         });
         let this = Arc::clone(self);

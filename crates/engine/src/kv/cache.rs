@@ -13,7 +13,7 @@
 
 use crate::kv::journal::Journal;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -55,8 +55,8 @@ pub(super) struct Cache {
     is_planning: bool,
     /// The time of the last flush.
     pub last_flush: Instant,
-    /// The due times of scheduled background jobs.
-    scheduled_at: BTreeSet<Instant>,
+    /// The due times of scheduled background jobs, the earliest last.
+    scheduled_at: Vec<Instant>,
     /// The number of admitted batches that are not known to be durable.
     in_flight: usize,
     /// The store's rollback count when those batches were planned.
@@ -86,7 +86,7 @@ impl Cache {
             changes: 0,
             is_planning: false,
             last_flush: Instant::now(),
-            scheduled_at: BTreeSet::new(),
+            scheduled_at: Vec::new(),
             in_flight: 0,
             rollbacks: 0,
             locked: 0,
@@ -335,13 +335,16 @@ impl Cache {
 
     /// Registers a background job at `due`. Returns false if one is scheduled by then already.
     pub fn schedule(&mut self, due: Instant) -> bool {
-        let first = self.scheduled_at.first();
-        first.is_none_or(|first| due < *first) && self.scheduled_at.insert(due)
+        let is_first = self.scheduled_at.last().is_none_or(|first| due < *first);
+        if is_first {
+            self.scheduled_at.push(due);
+        }
+        is_first
     }
 
     /// Unregisters a background job that has started.
     pub fn unschedule(&mut self, due: Instant) {
-        self.scheduled_at.remove(&due);
+        self.scheduled_at.retain(|at| *at != due);
     }
 
     /// Whether further writes must wait for a flush: the dirty limit is exceeded, or the last flush failed.

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::Instant;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyRange, Output, Timestamp, Value};
 use bonsaidb_store::environment;
 use bonsaidb_store::{self as store, Snapshot};
@@ -353,7 +354,7 @@ impl KeyValueStore {
         let dirty = cache.dirty().filter(|(key, _)| is_wanted(key));
         let dirty = dirty.map(|(key, entry)| (Arc::clone(key), entry.and_then(&take)));
         Ok(KvSnapshot {
-            dirty: dirty.collect(),
+            dirty: dirty.collect_map(),
             // With the latch held, so that nothing is written between the two.
             snapshot: self.context.store.snapshot()?,
             keys: self.tables.keys,

@@ -7,6 +7,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::request::write::KeyWrite;
 use bonsaidb_core::keyvalue::{Command, Output, Timestamp, Value};
 use bonsaidb_store::{self as store, Plan};
@@ -151,7 +152,7 @@ pub(super) fn row_keys(transaction: &KeyWrite) -> Result<Vec<Vec<u8>>> {
     let keys = transaction
         .names()
         .map(|(namespace, key)| row_key_of(namespace, key));
-    let mut keys = keys.collect::<Result<Vec<_>, _>>()?;
+    let mut keys = keys.try_collect_vec()?;
     keys.sort_unstable();
     keys.dedup();
     Ok(keys)

@@ -1,9 +1,10 @@
 //! The check of documents against a [`Mismatch`]. It looks only at the locations where two types differ, since a description does
 //! not validate a document.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::internal::value::types::{Kind, Others, Primitive, Tagging};
 use bonsaidb_core::serialization::Value;
@@ -146,7 +147,7 @@ fn may_read(locations: &Locations, variant: &Location, value: &Value) -> bool {
         |name: &str| (variant.names.get(name)).or_else(|| Some(&variant.missed.get(name)?.0));
     let found = fields(value).filter_map(|(name, _)| field(name));
     let needed = found.filter(|field| locations.0[**field].is_needed);
-    has_kind(variant, value) && needed.collect::<BTreeSet<_>>().len() == variant.needed
+    has_kind(variant, value) && needed.copied().collect_set().len() == variant.needed
 }
 
 /// Fails if a value lacks one of the `wanted` fields of a struct.
@@ -159,7 +160,7 @@ fn check_present(
         return Ok(());
     }
     let present = fields(value).filter_map(|(name, _)| location.names.get(name));
-    let present: BTreeSet<_> = present.collect();
+    let present = present.copied().collect_set();
     let absent = wanted.iter().find(|(field, _)| !present.contains(field));
     refuse(absent.map(|(_, cause)| cause))
 }

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use bonsaidb_collections::{IteratorExt, sort_by_key};
+
 /// The policy for flushing the key-value store to disk.
 ///
 /// Changes are visible at once, and no operation waits for a sync. By default, each change is journaled before it is
@@ -30,8 +32,8 @@ impl KeyValuePersistence {
 
     /// Flushes when one of `rules` holds, when the storage closes, or under memory pressure.
     pub fn lazy<II: IntoIterator<Item = PersistenceThreshold>>(rules: II) -> Self {
-        let mut rules = rules.into_iter().collect::<Vec<_>>();
-        rules.sort_by_key(|rule| rule.number_of_changes);
+        let mut rules = rules.into_iter().collect_vec();
+        sort_by_key(&mut rules, |rule| rule.number_of_changes);
         Self(Some(rules))
     }
 

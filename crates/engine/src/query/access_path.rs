@@ -5,6 +5,7 @@
 use std::ops::Bound::{self, Included, Unbounded};
 use std::sync::{Arc, LazyLock};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::connection;
 use bonsaidb_core::internal::catalog::index::{Entries, IndexColumn, IndexDefinition};
 use bonsaidb_core::internal::expr::evaluate::{
@@ -191,7 +192,7 @@ impl AccessPath {
         self.bytes = bytes;
         if self.index.is_some() && are_points(ranges) {
             self.leading
-                .push(ranges.iter().filter_map(point).cloned().collect());
+                .push(ranges.iter().filter_map(point).cloned().collect_vec());
         } else {
             self.next = Some(ranges.to_vec());
         }
@@ -245,7 +246,7 @@ impl AccessPath {
         let slots = fields
             .iter()
             .map_while(|field| self.slot_of(&field.column))
-            .collect::<Vec<_>>();
+            .collect_vec();
         let (mut next, mut presorted, mut direction) = (self.leading.len(), 0, None);
         for (field, &slot) in fields.iter().zip(&slots) {
             let is_backward = field.descending != columns[slot].descending;
@@ -297,8 +298,8 @@ impl AccessPath {
     pub fn ranges(&self, prefix: &[&[u8]]) -> Vec<EntryRange> {
         let Some(next) = &self.next else {
             return match (self.range_of(prefix), &self.ids) {
-                (Some(key), Some(ids)) => ids.iter().map(|ids| key.with_ids(ids)).collect(),
-                (key, _) => key.into_iter().collect(),
+                (Some(key), Some(ids)) => ids.iter().map(|ids| key.with_ids(ids)).collect_vec(),
+                (key, _) => key.into_iter().collect_vec(),
             };
         };
         let rows = |(start, end): &KeyRange| {
@@ -310,7 +311,7 @@ impl AccessPath {
                 ),
             )
         };
-        let mut ranges = next.iter().filter_map(rows).collect::<Vec<_>>();
+        let mut ranges = next.iter().filter_map(rows).collect_vec();
         if self.definition.columns[prefix.len()].descending {
             ranges.reverse();
         }

@@ -2,6 +2,7 @@
 
 use std::slice;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::expr::evaluate::{Column, Evaluator, GroupBinder, Predicate};
 use bonsaidb_core::internal::expr::syntax::{Order, Path, Segment};
 use bonsaidb_core::internal::request::page::{Binding, Token};
@@ -255,7 +256,10 @@ fn group_order(
 
 pub(super) fn columns(evaluator: &Evaluator, paths: &[Path]) -> Result<Vec<Column>> {
     check_columns(paths.len())?;
-    paths.iter().map(|path| evaluator.column(path)).collect()
+    paths
+        .iter()
+        .map(|path| evaluator.column(path))
+        .try_collect_vec()
 }
 
 pub(super) fn conjuncts(predicate: &Predicate) -> &[Predicate] {

@@ -5,9 +5,10 @@
 //! 3. An index that cannot be brought up to date is dropped from the choice. The primary index always remains.
 //! 4. With scopes, only indexes that begin with the scope remain, and none counts as cold: that would depend on other scopes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use bonsaidb_collections::{IteratorExt, LiteMap};
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::index::{Entries, IndexDefinition};
@@ -35,7 +36,7 @@ const COUNTED_IDS_MAX: u64 = 1_024;
 const ASSUMED_ROWS: u64 = 1 << 32;
 
 /// The open views of a database.
-pub type Views = BTreeMap<ViewName, Arc<ViewIndex>>;
+pub type Views = LiteMap<ViewName, Arc<ViewIndex>>;
 
 /// The state that a plan reads.
 pub(super) struct Sources {
@@ -219,7 +220,7 @@ impl<'a> Chooser<'a> {
         let (after, number) = usable.min()?;
         let plan = others.swap_remove(number);
         let view = |path: &AccessPath| Some(Arc::clone(self.views[path.index?]));
-        let views = plan.paths.iter().map(view).collect();
+        let views = plan.paths.iter().map(view).collect_vec();
         Some(Box::new(Fallback { plan, views, after }))
     }
 
@@ -269,9 +270,9 @@ impl<'a> Chooser<'a> {
                 None if self.is_frozen() => Ok(limit + 1),
                 None if path.ids.is_some() => {
                     let runs = (0..path.runs()).filter_map(|run| path.range_of(&path.prefix(run)));
-                    view.count(self.context, &runs.collect::<Vec<_>>())
+                    view.count(self.context, &runs.collect_vec())
                 }
-                None => view.count(self.context, &path.all_ranges().collect::<Vec<_>>()),
+                None => view.count(self.context, &path.all_ranges().collect_vec()),
             }
         };
         count()

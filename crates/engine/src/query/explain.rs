@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::find::{Explanation, SortMethod};
 use bonsaidb_core::internal::expr::evaluate::Predicate;
 use bonsaidb_core::internal::expr::syntax::DisplayPath;
@@ -263,5 +264,5 @@ fn fields(predicate: &Predicate, names: &mut Vec<String>) {
 }
 
 fn list(items: impl Iterator<Item = String>) -> String {
-    items.collect::<Vec<_>>().join(", ")
+    items.collect_vec().join(", ")
 }

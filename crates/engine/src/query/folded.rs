@@ -4,6 +4,7 @@
 
 use std::ops::Bound::{Excluded, Included};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::expr::evaluate::KeyRange;
 use bonsaidb_core::key::lowercase;
 
@@ -24,7 +25,7 @@ pub(super) fn folded(ranges: &[KeyRange]) -> Option<Vec<KeyRange>> {
     keys.sort_unstable();
     keys.dedup();
     let point = |key: Vec<u8>| (Included(key.clone()), Included(key));
-    Some(keys.into_iter().map(point).collect())
+    Some(keys.into_iter().map(point).collect_vec())
 }
 
 /// The tags of `Option`s are control characters, which folding keeps.

@@ -6,6 +6,7 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::expr::evaluate::{Column, Predicate};
 use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Path, Test};
@@ -99,7 +100,7 @@ impl Lookup {
             user_code::call("the query", || column.equal_key(constant)).ok()?
         };
         let keys = self.columns.iter().map(key).collect::<Option<Vec<_>>>()?;
-        (self.path).range_of(&keys.iter().map(Vec::as_slice).collect::<Vec<_>>())
+        (self.path).range_of(&keys.iter().map(Vec::as_slice).collect_vec())
     }
 
     /// Returns the written document that has the key, unless several have it, or one has lost it.

@@ -5,6 +5,7 @@ mod fallback;
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{self as store, Read};
 
@@ -185,7 +186,7 @@ impl Matches {
     /// Removes the unread ranges of ids, if the plan reads the table.
     pub fn take_ranges(&mut self) -> Vec<EntryRange> {
         match &mut self.source {
-            Source::Table(ranges) => ranges.drain(..).collect(),
+            Source::Table(ranges) => ranges.drain(..).collect_vec(),
             Source::Ids | Source::Index(_) | Source::Sorted(_) => Vec::new(),
         }
     }
@@ -204,7 +205,7 @@ impl Matches {
         let ids = stale
             .chain(execution.overlay.keys())
             .map(|id| &id[..])
-            .collect::<Vec<_>>();
+            .collect_vec();
         let (covered, wanted) = (
             reader.covered.replace(0),
             Wanted {
@@ -441,7 +442,7 @@ impl Matches {
                 .iter()
                 .take(count)
                 .map(|(_, id)| &id[..id.len().saturating_sub(score_bytes)])
-                .collect::<Vec<_>>();
+                .collect_vec();
             fetch(execution, &ids, &mut |position, stored| {
                 visit(position, Some(stored))
             })?;

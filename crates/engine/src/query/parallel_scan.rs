@@ -5,6 +5,7 @@
 use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_store::Read;
 
 use super::entries::direction;
@@ -103,5 +104,5 @@ fn split(execution: &Execution<'_>, range: &EntryRange) -> Result<Vec<EntryRange
             end: bound(part + 1),
         })
     };
-    Ok((0..RANGES).rev().map(part).collect())
+    Ok((0..RANGES).rev().map(part).collect_vec())
 }

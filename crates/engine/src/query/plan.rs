@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::expr::evaluate::Predicate;
 
 use super::access_path::{AccessPath, Conjuncts, IndexInfo, REPEATED_BYTES_MAX, bit, bytes_of};
@@ -80,7 +81,7 @@ pub(super) fn candidates(bound: &BoundQuery, indexes: &[IndexInfo<'_>]) -> Vec<P
     if let Some(branches) = bound.branches() {
         return Vec::from_iter(planner.union_of_grants(branches));
     }
-    planner.plans(&bound.conjuncts().iter().collect::<Vec<_>>(), 0)
+    planner.plans(&bound.conjuncts().iter().collect_vec(), 0)
 }
 
 struct Planner<'a> {
@@ -128,7 +129,7 @@ impl Planner<'_> {
         let (mut paths, mut bounded, mut covered) = (Vec::new(), of_query, of_query);
         for branch in branches {
             self.required = conjuncts(branch).len();
-            let all = conjuncts(branch).iter().chain(filter).collect::<Vec<_>>();
+            let all = conjuncts(branch).iter().chain(filter).collect_vec();
             let best = self
                 .plans(&all, self.required)
                 .into_iter()
@@ -160,11 +161,7 @@ impl Planner<'_> {
         let of_outer = bit(outer.len()).wrapping_sub(1);
         let (mut paths, mut bounded, mut covered) = (Vec::new(), of_outer, of_outer);
         for branch in branches {
-            let all = outer
-                .iter()
-                .copied()
-                .chain(conjuncts(branch))
-                .collect::<Vec<_>>();
+            let all = outer.iter().copied().chain(conjuncts(branch)).collect_vec();
             let plans = self.plans(&all, outer.len()).into_iter();
             let best = plans
                 .filter(|plan| plan.bounded & !of_outer != 0)

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::internal::catalog::index::{IndexReduction, ReductionKind};
 use bonsaidb_core::internal::expr::evaluate::Column;
@@ -191,7 +192,7 @@ impl Reducer<'_> {
                         .group_slots
                         .iter()
                         .map(|slot| fields[*slot].clone())
-                        .collect::<Vec<_>>(),
+                        .collect_vec(),
                     &part,
                 )?;
             }
@@ -216,10 +217,7 @@ impl Reducer<'_> {
             .split_key(&key)
             .filter(|fields| fields.len() >= depth)
             .ok_or_else(damaged)?;
-        let prefix = fields[..depth]
-            .iter()
-            .map(Vec::as_slice)
-            .collect::<Vec<_>>();
+        let prefix = fields[..depth].iter().map(Vec::as_slice).collect_vec();
         let same = self.path.range_of(&prefix).ok_or_else(damaged)?;
         let part = range.intersection(&same);
         range.begin_after(&same, is_backward);
@@ -265,7 +263,7 @@ impl Reducer<'_> {
             .iter()
             .zip(aggregates)
             .map(result)
-            .collect()
+            .try_collect_vec()
     }
 
     fn edge(

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::catalog::index::IndexDefinition;
 use bonsaidb_core::internal::expr::evaluate::{Column, Predicate, RangeTest};
 use bonsaidb_core::internal::expr::syntax::Segment;
@@ -43,17 +44,17 @@ pub(super) fn suggestion(bound: &BoundQuery, schematic: &Schematic) -> Option<St
     let with_filter = |branch| [conjuncts(branch), &all[1..]].concat();
     let granted = bound
         .branches()
-        .map(|branches| branches.iter().map(with_filter).collect::<Vec<_>>());
+        .map(|branches| branches.iter().map(with_filter).collect_vec());
     let proposals = match branches {
         _ if granted.is_some() => granted
             .iter()
             .flatten()
             .map(|all| Proposal::new(bound, all, false))
-            .collect(),
+            .collect_vec(),
         Some(branches) => branches
             .iter()
             .map(|branch| Proposal::new(bound, conjuncts(branch), false))
-            .collect(),
+            .collect_vec(),
         None => vec![Proposal::new(bound, all, true)],
     };
     let mut lines = Vec::new();
@@ -206,14 +207,14 @@ impl<'a> Proposal<'a> {
             .columns
             .iter()
             .map(|(_, text)| text.clone())
-            .collect::<Vec<_>>()
+            .collect_vec()
             .join(", ");
         let reductions = self
             .reductions
             .iter()
             .map(|(aggregate, _, field)| format!("{}({field})", aggregate.name()));
         // Writing to a string cannot fail.
-        let _ = match &reductions.collect::<Vec<_>>()[..] {
+        let _ = match &reductions.collect_vec()[..] {
             [] => Ok(()),
             [only] => write!(arguments, ", reduce = {only}"),
             several => write!(arguments, ", reduce = ({})", several.join(", ")),

@@ -1,9 +1,9 @@
 //! Lookups in the index of a membership collection, whose keys are (user, scope, role).
 
-use std::collections::BTreeMap;
 use std::ops::Bound::Unbounded;
 use std::sync::Arc;
 
+use bonsaidb_collections::LiteMap;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{AccessPolicy, Range, SerializedQueryKey, Sort};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
@@ -59,7 +59,7 @@ impl MembershipView {
     pub fn of(
         collection: &CollectionName,
         schematic: &Schematic,
-        views: &BTreeMap<ViewName, Arc<ViewIndex>>,
+        views: &LiteMap<ViewName, Arc<ViewIndex>>,
     ) -> Option<Self> {
         let name = &schematic.membership(collection)?.index;
         Some(Self {

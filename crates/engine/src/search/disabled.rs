@@ -19,7 +19,7 @@ impl IndexKind for FullText {
     }
 
     fn table_update(&self, _: Option<&Schematic>) -> TableUpdate {
-        Box::new(|plan, scope| drop_tables(plan, scope, |name, _| name.starts_with(SEARCH_PREFIX)))
+        Box::new(|plan, scope| drop_tables(plan, scope, &|name, _| name.starts_with(SEARCH_PREFIX)))
     }
 
     fn open(&self, _: &Context, _: &Snapshot) -> Result<Vec<Arc<dyn Index>>> {

@@ -67,7 +67,7 @@ fn update_tables(plan: &mut Plan<'_>, wanted: &[(String, SearchDefinition)]) -> 
             _ => missing.push((name, identity)),
         }
     }
-    drop_tables(plan, Scope::Node, |name, _| {
+    drop_tables(plan, Scope::Node, &|name, _| {
         name.starts_with(SEARCH_PREFIX)
             && kept
                 .iter()

@@ -131,7 +131,7 @@ impl Index for SearchIndex {
             let identity = Identity::of(&self.definition)?;
             let empty = context.store.derive(|plan| {
                 plan.use_reserve();
-                drop_tables(plan, Scope::Node, |table, _| is_segment(table))?;
+                drop_tables(plan, Scope::Node, &|table, _| is_segment(table))?;
                 identity
                     .initialize(plan, main)
                     .map(|()| Manifest::empty(plan.index()))

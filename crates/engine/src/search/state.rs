@@ -123,7 +123,7 @@ impl SearchIndex {
                 "dropping segments",
                 context
                     .store
-                    .derive(|plan| drop_tables(plan, Scope::Node, is_unused)),
+                    .derive(|plan| drop_tables(plan, Scope::Node, &is_unused)),
             );
         }
     }

@@ -1,9 +1,7 @@
-//! Sorting: an external sort for queries and index builds, and a small one for code that rarely runs.
+//! An external sort, for queries and index builds.
 
 mod records;
-mod small;
 mod sorter;
 
 pub(crate) use records::{Merge, Records};
-pub use small::sort_by;
 pub(crate) use sorter::{Sorted, Sorter};

@@ -2,6 +2,8 @@
 
 use std::mem;
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::Result;
 
 /// A queue of records in one buffer.
@@ -99,9 +101,9 @@ impl Merge {
         // A single run needs no queue.
         let runs = if runs == 1 { 0 } else { runs.max(2) };
         Self {
-            queues: (0..runs).map(|_| Records::default()).collect(),
+            queues: (0..runs).map(|_| Records::default()).collect_vec(),
             ready: Vec::new(),
-            drained: (0..runs).collect(),
+            drained: (0..runs).collect_vec(),
             last: None,
         }
     }

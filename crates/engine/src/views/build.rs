@@ -8,6 +8,7 @@
 //!    which a crash can leave unfinished.
 //! 3. No bulk load happens while a reduce tree tracks dirty entries.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::find::SortMethod;
 use bonsaidb_store::{Import, Plan, Snapshot, TableId, Usage};
@@ -89,10 +90,7 @@ impl<'a> Indexer<'a> {
     /// Commits the entries of one batch together with the state.
     fn write(&mut self, batch: &Batch<State>) -> Result<()> {
         let mapped = map_all(self.index, self.context, &batch.documents)?;
-        let mapped = mapped
-            .into_iter()
-            .map(Replacement::from)
-            .collect::<Vec<_>>();
+        let mapped = mapped.into_iter().map(Replacement::from).collect_vec();
         self.write_state(&batch.next, |plan| {
             EntryWriter::of_build(self.index, plan)?.add_all(plan, &mapped)
         })?;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::collections::hash_map::{Entry, HashMap};
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId};
 use bonsaidb_core::internal::catalog::ViewKind;
@@ -289,7 +290,7 @@ fn plan_end_state(
     }
     let tables = index.tables()?;
     let scanned = (is_sorted && mapped.len() >= SCANNED_DOCUMENTS_MIN).then(|| {
-        let ids = mapped.iter().map(|one| one.id.clone()).collect::<Vec<_>>();
+        let ids = mapped.iter().map(|one| one.id.clone()).collect_vec();
         multi_get::values(plan, tables.emitted, &ids)
     });
     let rows = match scanned {
@@ -298,7 +299,7 @@ fn plan_end_state(
         _ => mapped
             .iter()
             .map(|one| plan.get(tables.emitted, &one.id))
-            .collect::<Result<Vec<_>, _>>()?,
+            .try_collect_vec()?,
     };
     let only_repairs = rows
         .iter()

@@ -13,6 +13,7 @@
 
 use std::ops::{Bound, ControlFlow};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{self, SerializedQueryKey, Sort};
 use bonsaidb_core::document::{DocumentId, Header, Revision};
@@ -198,7 +199,7 @@ impl Layout {
             let value = Bytes::from(values.bytes.into_owned());
             return each(Serialized { source, key, value });
         }
-        let mut values = values.iter().collect::<Vec<_>>();
+        let mut values = values.iter().collect_vec();
         if matches!(order, Sort::Descending) {
             values.reverse();
         }
@@ -333,10 +334,10 @@ impl EntryRange {
             Some(SerializedQueryKey::Matches(key)) => vec![Self::of_key(key)],
             Some(SerializedQueryKey::Range(range)) => vec![Self::of_range(range)],
             Some(SerializedQueryKey::Multiple(keys)) => {
-                let mut keys = keys.iter().map(|key| &key[..]).collect::<Vec<_>>();
+                let mut keys = keys.iter().map(|key| &key[..]).collect_vec();
                 keys.sort_unstable();
                 keys.dedup();
-                keys.into_iter().map(Self::of_key).collect()
+                keys.into_iter().map(Self::of_key).collect_vec()
             }
         }
     }

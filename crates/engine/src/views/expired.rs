@@ -8,6 +8,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::connection::Sort;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
@@ -201,7 +202,8 @@ impl Expired {
             return Ok(None);
         }
         let (entries, _) = self.entries(reader, &[], limit + 1)?;
-        Ok((entries.len() <= limit).then(|| entries.into_iter().map(|entry| entry.id).collect()))
+        Ok((entries.len() <= limit)
+            .then(|| entries.into_iter().map(|entry| entry.id).collect_vec()))
     }
 
     /// Returns up to `limit` expired entries from the row `from` on, oldest first, and the time of the next entry.

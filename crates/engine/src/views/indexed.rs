@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::hash::BuildHasher;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
 use bonsaidb_core::internal::error::display;
 use bonsaidb_core::schema::view;
@@ -121,7 +122,7 @@ impl ViewIndex {
                 let (id, view) = (display::Id(&replacement.id), &self.name);
                 Error::damaged(format!("the keys of document {id} in view `{view}`"))
             })?;
-            let mut keys = keys.into_iter().map(<[u8]>::to_vec).collect::<Keys>();
+            let mut keys = keys.into_iter().map(<[u8]>::to_vec).collect_vec();
             if self.derives_keys && (row.is_none() || former != Former::Indexed) {
                 match self.confirm(plan, replacement, former)? {
                     Some(derived) => keys.extend(derived),

@@ -1,5 +1,6 @@
 //! The fields and the key of a unique view as text, for the message of a violation.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::catalog::index::IndexDefinition;
 use bonsaidb_core::internal::expr::syntax::{DisplayPath, Segment};
 use bonsaidb_core::serialization::Value;
@@ -15,7 +16,7 @@ pub(super) fn fields(definition: Option<&IndexDefinition>) -> Vec<String> {
         path.extend(column.lower.then_some(Segment::Lower));
         DisplayPath(&path).to_string()
     });
-    names.collect()
+    names.collect_vec()
 }
 
 /// Returns a key with its fields, as in `team = 1, title = "a"`.
@@ -25,7 +26,7 @@ pub(super) fn key(fields: &[String], key: &Value) -> String {
         ([_, _, ..], Value::List(values)) if values.len() == fields.len() => {
             let pairs = fields.iter().zip(values);
             let pairs = pairs.map(|(field, value)| format!("{field} = {}", shortened(value)));
-            pairs.collect::<Vec<_>>().join(", ")
+            pairs.collect_vec().join(", ")
         }
         _ => format!("{} = {}", fields.join(", "), shortened(key)),
     }

@@ -1,9 +1,9 @@
 //! The plug-in that registers map/reduce views as one of the engine's index types. It creates, opens and lists their
 //! tables, and on followers invalidates the stored aggregates of replicated entries.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bonsaidb_collections::{IteratorExt, LiteMap};
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_store::{Scope, Snapshot};
 
@@ -35,7 +35,7 @@ impl IndexKind for MapReduce {
     }
 
     fn open(&self, context: &Context, snapshot: &Snapshot) -> Result<Vec<Arc<dyn Index>>> {
-        let (schematic, mut views) = (&context.schematic, BTreeMap::new());
+        let (schematic, mut views) = (&context.schematic, LiteMap::new_vec());
         for view in schematic.views() {
             let name = view.view_name();
             let Some(collection) = context.collections.get(&name.collection) else {
@@ -83,12 +83,12 @@ impl IndexKind for MapReduce {
             }
             views.insert(name, Arc::new(index) as _);
         }
-        Ok(views.into_values().collect())
+        Ok(views.values().cloned().collect_vec())
     }
 
     fn stored(&self, snapshot: &Snapshot) -> Result<Vec<Box<dyn StoredIndex>>> {
         let views = stored_views(snapshot)?.into_iter();
-        Ok(views.map(|view| Box::new(view) as _).collect())
+        Ok(views.map(|view| Box::new(view) as _).collect_vec())
     }
 
     /// Marks the replicated entries of eager views as dirty in this node's reduce trees.

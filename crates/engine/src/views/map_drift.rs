@@ -8,6 +8,7 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_store::{Direction, Read, Snapshot, TableId};
 
 use crate::Result;
@@ -75,7 +76,8 @@ fn sample_ids(snapshot: &Snapshot, documents: TableId) -> Result<BTreeSet<Vec<u8
         let range = entry::bounds(from, None);
         snapshot.range(documents, range, direction)?.keys(count)
     };
-    let mut ids = BTreeSet::from_iter(take(&[], Direction::Ascending, SAMPLES_PER_END)?);
+    let mut ids = BTreeSet::new();
+    ids.extend(take(&[], Direction::Ascending, SAMPLES_PER_END)?);
     ids.extend(take(&[], Direction::Descending, SAMPLES_PER_END)?);
     if let (Some(first), Some(last)) = (ids.first(), ids.last()) {
         for point in points_between(first, last) {
@@ -96,7 +98,7 @@ fn points_between(first: &[u8], last: &[u8]) -> Vec<Vec<u8>> {
     let (low, step) = (number(first), (number(last) - number(first)) / INTERVALS);
     (1..INTERVALS)
         .map(|n| [&first[..common], &(low + n * step).to_be_bytes()].concat())
-        .collect()
+        .collect_vec()
 }
 
 /// Returns the first document of each of the first keys of an index.

@@ -1,6 +1,7 @@
 //! The map step of indexing: it runs a view's map function on documents to produce index entries, in parallel for
 //! batches.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_core::internal::error::display;
@@ -131,7 +132,7 @@ pub fn map_all(
     let threads = context.options.parallelization;
     let push = |mapped: &mut Vec<_>, id, emissions| mapped.push((id, emissions));
     let chunks = map_chunks(view, index, documents, threads, push)?;
-    Ok(chunks.into_iter().flatten().collect())
+    Ok(chunks.into_iter().flatten().collect_vec())
 }
 
 /// Maps `documents` on up to `threads` threads, each with its own accumulator. Returns the accumulators in document
@@ -160,7 +161,7 @@ pub fn map_chunks<T: Default + Send>(
     let chunk = documents.len().div_ceil(threads);
     parallel::map(documents.chunks(chunk), map_chunk)
         .into_iter()
-        .collect()
+        .try_collect_vec()
 }
 
 fn map_changed(

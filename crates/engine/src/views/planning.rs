@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::connection::AccessPolicy;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
 use bonsaidb_core::internal::catalog::index::ExpiryKeys;
@@ -123,7 +124,7 @@ impl ViewIndex {
         Ok(emissions
             .keys()
             .map(|key| Layout::NonUnique.entry_key(key, id))
-            .collect())
+            .collect_vec())
     }
 
     /// Returns the table of the entries.

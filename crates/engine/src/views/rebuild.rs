@@ -29,7 +29,7 @@ impl Indexer<'_> {
         state.generation = state.generation.wrapping_add(1);
         let tables = store.derive(|plan| {
             // A failed rebuild may have left its tables.
-            drop_tables(plan, Scope::Node, |name, table| {
+            drop_tables(plan, Scope::Node, &|name, table| {
                 is_table_of(&index.name, name) && !before.all().contains(&table)
             })?;
             Tables::create(plan, &index.name, &state)

@@ -1,5 +1,6 @@
 //! The index lookups of foreign keys: the ids that a document refers to, and the documents that refer to an id.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{Direction, Plan, Read};
 
@@ -12,7 +13,7 @@ impl ViewIndex {
     pub(crate) fn keys_of(&self, plan: &Plan<'_>, id: &[u8]) -> Result<Vec<Vec<u8>>> {
         let row = plan.get(self.tables()?.emitted, id)?.unwrap_or_default();
         let keys = emitted::decode(&row).ok_or_else(|| self.damaged_entry())?;
-        Ok(keys.into_iter().map(<[u8]>::to_vec).collect())
+        Ok(keys.into_iter().map(<[u8]>::to_vec).collect_vec())
     }
 
     /// Returns whether a document has this key.
@@ -53,6 +54,6 @@ impl ViewIndex {
                 let key = key_part(row).ok_or_else(|| self.damaged_entry())?;
                 Ok(row[key.len()..].try_into()?)
             })
-            .collect()
+            .try_collect_vec()
     }
 }

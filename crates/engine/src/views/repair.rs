@@ -74,7 +74,7 @@ impl ViewIndex {
                 derives_keys: self.derives_keys,
                 read_until: plan.index(),
             };
-            drop_tables(plan, Scope::Node, |name, _| is_table_of(&self.name, name))?;
+            drop_tables(plan, Scope::Node, &|name, _| is_table_of(&self.name, name))?;
             plan.put(self.states, self.state_key.clone(), state.encode());
             plan.put(self.states, view_row(&self.state_key), description.clone());
             Tables::create(plan, &self.name, &state)

@@ -3,6 +3,7 @@
 
 use std::ops::{Bound, ControlFlow};
 
+use bonsaidb_collections::sort_by;
 use bonsaidb_core::connection::Sort;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::view::map::Serialized;
@@ -58,7 +59,7 @@ pub fn stored_views(snapshot: &Snapshot) -> Result<Vec<StoredView>> {
             }
         }
     }
-    crate::sort::sort_by(&mut views, |a, b| a.name.cmp(&b.name));
+    sort_by(&mut views, |a, b| a.name.cmp(&b.name));
     Ok(views)
 }
 

@@ -10,6 +10,7 @@
 use std::collections::HashSet;
 use std::fmt::Write;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::{Plan, Scope, TableId};
@@ -112,7 +113,7 @@ impl ViewDefinition {
         });
         views
             .filter(|view| collections.contains(&view.name.collection))
-            .collect()
+            .collect_vec()
     }
 
     /// Returns the stored state if it matches the definition, and otherwise the state of a rebuild.
@@ -169,7 +170,7 @@ pub fn reset(
     for view in schematic.views_in_collection(collection) {
         let view = view.view_name();
         plan.delete(states, State::key(&view));
-        drop_tables(plan, scope, |name, _| is_table_of(&view, name))?;
+        drop_tables(plan, scope, &|name, _| is_table_of(&view, name))?;
     }
     Ok(())
 }
@@ -219,5 +220,5 @@ pub fn update(plan: &mut Plan<'_>, views: &[ViewDefinition], scope: Scope) -> Re
         }
     }
     let is_obsolete = |name: &str, table| is_view_table(name) && !wanted_tables.contains(&table);
-    drop_tables(plan, scope, is_obsolete)
+    drop_tables(plan, scope, &is_obsolete)
 }

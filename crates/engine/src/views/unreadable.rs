@@ -9,6 +9,7 @@ use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::{BorrowedDocument, Header};
 use bonsaidb_core::internal::value::document::decode_failure;
 use bonsaidb_core::schema::{ViewName, view};
@@ -226,10 +227,7 @@ impl Indexer<'_> {
             mapped.retain(|(_, emissions)| emissions.unreadable().is_none());
             // A restarted index discards its rows anyway.
             if !mapped.is_empty() && !state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty) {
-                let mapped = mapped
-                    .into_iter()
-                    .map(Replacement::from)
-                    .collect::<Vec<_>>();
+                let mapped = mapped.into_iter().map(Replacement::from).collect_vec();
                 let replace = |plan: &mut Plan<'_>| {
                     EntryWriter::of_build(index, plan)?
                         .replace_all(plan, &mapped, false)

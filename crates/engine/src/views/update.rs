@@ -9,6 +9,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::schema::view;
 use bonsaidb_store::{self as store, Plan, Snapshot};
 
@@ -215,10 +216,7 @@ impl<'a> Indexer<'a> {
         let (index, context) = (self.index, self.context);
         let documents = batch.documents.len() as u64;
         let mapped = map_all(index, context, &batch.documents)?;
-        let mut mapped = mapped
-            .into_iter()
-            .map(Replacement::from)
-            .collect::<Vec<_>>();
+        let mut mapped = mapped.into_iter().map(Replacement::from).collect_vec();
         for (id, former) in &batch.replaced {
             if let Ok(position) = mapped.binary_search_by(|one| one.id.cmp(id)) {
                 mapped[position].add_former(index, self.view, former.as_ref());

@@ -7,10 +7,11 @@
 //!
 //! A view under construction is verified up to its cursor.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::atomic::AtomicBool;
 
+use bonsaidb_collections::{IteratorExt, LiteMap};
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, OwnedDocument};
 use bonsaidb_core::schema::{Schematic, view};
 use bonsaidb_store::{self as store, Read, Scope, Snapshot, TableId};
@@ -38,7 +39,7 @@ const CHANGED_MAX: usize = 16_384;
 pub struct Differences {
     /// Whether the reduce tree differs from the entries.
     pub reduce_tree: bool,
-    pub documents: BTreeMap<Difference, (u64, DocumentId)>,
+    pub documents: LiteMap<Difference, (u64, DocumentId)>,
 }
 
 /// A mismatch between a document and an index.
@@ -422,9 +423,7 @@ impl Verifier<'_> {
             // Only a function whose bytes vary, as those of a `HashSet` do, may differ from what is stored.
             let values = |emissions: &Emissions| {
                 let mappings = emissions.entries().flatten();
-                mappings
-                    .map(|mapping| mapping.value.to_vec())
-                    .collect::<Vec<_>>()
+                mappings.map(|mapping| mapping.value.to_vec()).collect_vec()
             };
             let first = values(&emissions);
             is_same = (0..REPETITIONS).any(|_| {

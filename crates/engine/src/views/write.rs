@@ -3,6 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_core::internal::value::duplicate::KeyHolders;
@@ -70,7 +71,7 @@ impl<'a> EntryWriter<'a> {
         is_exact: bool,
     ) -> Result<Vec<Indexed>> {
         let ids = replacements.iter().map(|one| one.id.clone());
-        let rows = multi_get::values(plan, self.tables.emitted, &ids.collect::<Vec<_>>())?;
+        let rows = multi_get::values(plan, self.tables.emitted, &ids.collect_vec())?;
         let former = if is_exact {
             Former::Indexed
         } else {

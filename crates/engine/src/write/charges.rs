@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use bonsaidb_collections::sort_by_key;
 use bonsaidb_core::internal::request::write::Mutation;
 use bonsaidb_core::transaction::{Command, Operation};
 use bonsaidb_core::{self as core, QuotaExceeded};
@@ -127,7 +128,7 @@ impl TransactionPlanner<'_> {
             charges.written = [0, 1].map(|at| charges.written[at] + more.written[at]);
             charges.deltas.extend(more.deltas);
         }
-        charges.deltas.sort_unstable_by_key(|(payer, _)| *payer);
+        sort_by_key(&mut charges.deltas, |(payer, _)| *payer);
         let meta = self.writer.context.meta;
         // No limit refuses a deletion, even if its validator writes.
         let quota = self.quota.filter(|_| !self.only_deletes);

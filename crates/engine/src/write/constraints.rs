@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bonsaidb_collections::{IteratorExt, LiteMap, sort_by_key};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::reference_field::{ForeignKey, OnDelete};
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
@@ -92,7 +93,7 @@ impl Constraints {
     pub fn of(
         name: &CollectionName,
         schematic: &Schematic,
-        views: &BTreeMap<ViewName, Arc<ViewIndex>>,
+        views: &LiteMap<ViewName, Arc<ViewIndex>>,
     ) -> Option<Self> {
         let keys = || schematic.foreign_keys().iter();
         let link = |key: &ForeignKey| {
@@ -116,16 +117,16 @@ impl Constraints {
             outgoing: keys()
                 .filter(|key| key.index.collection == *name)
                 .filter_map(link)
-                .collect(),
+                .collect_vec(),
             incoming: keys()
                 .filter(|key| key.target == *name)
                 .filter_map(link)
-                .collect(),
+                .collect_vec(),
             affected_views: views
                 .values()
                 .filter(|view| view.policy.is_eager() && affected.contains(&view.name.collection))
                 .cloned()
-                .collect(),
+                .collect_vec(),
         };
         // A deleted team loses its members in the first batch of its cascade.
         #[cfg(feature = "access")]
@@ -133,7 +134,7 @@ impl Constraints {
             .rules(name)
             .and_then(|rules| rules.members.as_ref())
         {
-            this.incoming.sort_by_key(|link| link.source() != members);
+            sort_by_key(&mut this.incoming, |link| link.source() != members);
         }
         let has_links = !this.outgoing.is_empty() || !this.incoming.is_empty();
         (has_links || schematic.expiry_index(name).is_some()).then_some(this)
@@ -151,7 +152,7 @@ fn may_restrict(schematic: &Schematic, key: &ForeignKey) -> bool {
         reached
             .map(|key| &key.index.collection)
             .chain([name])
-            .collect::<Vec<_>>()
+            .collect_vec()
     };
     let below = deleted_by(&key.index.collection);
     // The source matters only if one deletion can reach both this key and the restricted target.

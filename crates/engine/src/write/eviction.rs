@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::reference_field::OnDelete;
 use bonsaidb_core::schema::CollectionName;
@@ -135,7 +136,7 @@ impl TransactionPlanner<'_> {
             && found < found_max
             && !is_full(self)
         {
-            if !visited.insert((name, id.clone())) {
+            if !visited.insert((name.clone(), id.clone())) {
                 continue;
             }
             let depth = stack.len();
@@ -151,7 +152,13 @@ impl TransactionPlanner<'_> {
                         found += 1;
                         continue;
                     };
-                    self.clear(plan, link, clear, &referrer, &BTreeSet::from([id.clone()]))?;
+                    self.clear(
+                        plan,
+                        link,
+                        clear,
+                        &referrer,
+                        &std::iter::once(id.clone()).collect_set(),
+                    )?;
                     if is_full(self) {
                         return Ok(true);
                     }

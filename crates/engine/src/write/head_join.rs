@@ -1,6 +1,7 @@
 //! The selection of a deletion or an update that has joins. Like a [query without any](super::head_query), it reads a snapshot with
 //! the changes up to the head on top, but those of all its collections.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::request::query::{Projection, Query};
 use bonsaidb_core::internal::request::write::Mutation;
@@ -28,13 +29,13 @@ impl HeadJoin {
     /// Takes the snapshot. It may update an index, so it must not be called within a plan.
     pub fn new(writer: &Writer, query: Query, mutation: &Mutation) -> Result<Box<Self>> {
         let inputs = match mutation {
-            Mutation::Update(update) => update.inputs().cloned().collect(),
+            Mutation::Update(update) => update.inputs().cloned().collect_vec(),
             Mutation::Delete => Vec::new(),
         };
         let query = PinnedQuery::new(query, Output::Rows(Projection::Fields(inputs)))?;
         Ok(Box::new(Self {
             pinned: query.pin(&writer.context, &writer.views)?,
-            guarded: query.collections.iter().cloned().collect(),
+            guarded: query.collections.iter().cloned().collect_vec(),
             query,
         }))
     }
@@ -77,7 +78,7 @@ impl HeadJoin {
             page.documents
                 .iter()
                 .map(|row| row.header.id.clone())
-                .collect(),
+                .collect_vec(),
             page.documents,
         ))
     }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::internal::error::display;
@@ -67,7 +68,7 @@ impl<'a, T> HeadQuery<'a, T> {
         let revisions = overlay
             .iter()
             .map(|(id, new)| (id.clone(), new.as_ref().map(|new| new.header.revision)));
-        let overlaid = revisions.collect::<Vec<_>>();
+        let overlaid = revisions.collect_vec();
         let has_expired = self.prepared.refresh_expiry(self.matcher.collection)?;
         let result = match self.result.take() {
             Some(result) if !has_expired && overlaid == self.overlaid => result,

@@ -9,6 +9,7 @@
 use std::collections::BTreeSet;
 use std::mem::take;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::internal::catalog::reference_field::{Clear, OnDelete};
@@ -195,7 +196,7 @@ impl<'a> TransactionPlanner<'a> {
                     {
                         targets.insert(target.clone());
                     } else {
-                        others.push((link, BTreeSet::from([target.clone()])));
+                        others.push((link, std::iter::once(target.clone()).collect_set()));
                     }
                 }
             }

@@ -8,6 +8,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{Bound, Range, Sort};
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
@@ -78,9 +79,9 @@ impl<'a> Rewriter<'a> {
             return user_code::call("deserialization", check).map(|()| None);
         }
         let others = self.recorded.all().filter(|one| one.version == own.version);
-        let others: Vec<_> = others.map(|one| &one.contents).collect();
+        let others = others.map(|one| &one.contents).collect_vec();
         let round_trip = |contents: &[u8]| definition.reencode(contents);
-        let later: Vec<_> = self.recorded.later_than(own).collect();
+        let later = self.recorded.later_than(own).collect_vec();
         let keeper = Keeper::new(own, &round_trip).beside(&others).before(&later);
         let kept = user_code::call("deserialization", || keeper.rewrite(stored))?;
         if !kept.misread.is_empty() || !kept.lost.is_empty() {
@@ -90,7 +91,7 @@ impl<'a> Rewriter<'a> {
                 id: None,
                 stored_version: own.version,
                 known_version: own.version,
-                unknown_fields: fields.take(UNKNOWN_MAX).collect(),
+                unknown_fields: fields.take(UNKNOWN_MAX).collect_vec(),
                 reason: None,
             }))
             .into());
@@ -391,5 +392,5 @@ fn has_more(other: &DocumentType, own: &DocumentType) -> Vec<String> {
         }
         _ => None,
     });
-    paths.collect()
+    paths.collect_vec()
 }

@@ -44,9 +44,9 @@ mod transaction;
 mod upsert;
 mod work;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bonsaidb_collections::LiteMap;
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::request::write::{Applied, Write, WriteToken};
@@ -83,15 +83,15 @@ pub type Submitted = PendingWrite<Option<Applied>>;
 pub struct Writer {
     context: Arc<Context>,
     key_value: Arc<KeyValueStore>,
-    views: BTreeMap<ViewName, Arc<ViewIndex>>,
+    views: LiteMap<ViewName, Arc<ViewIndex>>,
     /// A random number, which distinguishes this engine from others of the database.
     first_incarnation: u64,
     /// The attempts of closures.
     attempts: closures::Registry,
     /// Only collections with eager views have an entry.
-    eager: BTreeMap<CollectionName, Vec<Arc<ViewIndex>>>,
+    eager: LiteMap<CollectionName, Vec<Arc<ViewIndex>>>,
     /// Only collections with expiry or foreign keys have an entry.
-    constraints: BTreeMap<CollectionName, Constraints>,
+    constraints: LiteMap<CollectionName, Constraints>,
     rule_indexes: RuleIndexes,
     rates: charges::Rates,
     outcome_rates: charges::Rates,
@@ -103,10 +103,10 @@ impl Writer {
     pub(crate) fn new(
         context: Arc<Context>,
         key_value: Arc<KeyValueStore>,
-        views: &BTreeMap<ViewName, Arc<ViewIndex>>,
+        views: &LiteMap<ViewName, Arc<ViewIndex>>,
     ) -> Self {
-        let mut eager = BTreeMap::<_, Vec<_>>::new();
-        let mut constraints = BTreeMap::new();
+        let mut eager = LiteMap::<_, Vec<_>>::new();
+        let mut constraints = LiteMap::new();
         for name in context.schematic.collections() {
             if let Some(found) = Constraints::of(name, &context.schematic, views) {
                 constraints.insert(name.clone(), found);

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
@@ -84,7 +85,11 @@ impl<'a> Modifier<'a> {
             Target::Id(id) => (Candidates::Ids(vec![id.clone()]), None),
             Target::Ids(ids, filter) => {
                 let mut seen = BTreeSet::new();
-                let distinct = ids.iter().filter(|id| seen.insert(*id)).cloned().collect();
+                let distinct = ids
+                    .iter()
+                    .filter(|id| seen.insert(*id))
+                    .cloned()
+                    .collect_vec();
                 (
                     Candidates::Ids(distinct),
                     Some(Matcher::new(context, collection, filter)?),
@@ -140,7 +145,7 @@ impl<'a> Modifier<'a> {
                     let rows = prepared
                         .rows(context, &Projection::Headers, overlay, Budget::RESPONSE)?
                         .documents;
-                    Ok(rows.into_iter().map(|row| row.header.id).collect())
+                    Ok(rows.into_iter().map(|row| row.header.id).collect_vec())
                 })?
             }
         };

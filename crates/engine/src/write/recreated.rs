@@ -3,8 +3,9 @@
 //! The actions run at the end of the transaction, but only on the references that are older than the target's last deletion.
 //! A restriction holds, because the target exists again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::reference_field::OnDelete;
 use bonsaidb_store::Plan;
@@ -46,7 +47,13 @@ impl<'a> TransactionPlanner<'a> {
             if let OnDelete::Clear(clear) = link.key.on_delete
                 && link.refers(plan, &id, &target, &mut None)?
             {
-                self.clear(plan, link, clear, &id, &BTreeSet::from([target]))?;
+                self.clear(
+                    plan,
+                    link,
+                    clear,
+                    &id,
+                    &std::iter::once(target).collect_set(),
+                )?;
             }
         }
         Ok(())

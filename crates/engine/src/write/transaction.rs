@@ -2,6 +2,7 @@
 //!
 //! A conflict causes another attempt, so contents are hashed once, beforehand.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::internal::catalog::CallerTypes;
@@ -516,7 +517,7 @@ impl<'a> TransactionPlanner<'a> {
                 .iter()
                 .map(CollectionPlanner::before_images)
                 .chain(step.as_deref());
-            history::append(plan, history, &before_images.collect::<Vec<_>>().concat());
+            history::append(plan, history, &before_images.collect_vec().concat());
         }
         Ok(())
     }

@@ -1,7 +1,6 @@
 //! The resolution of a user's or role's effective permissions from its stored permission groups.
 
-use std::collections::BTreeSet;
-
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
 use bonsaidb_core::connection::{Connection, IdentityId};
@@ -43,7 +42,7 @@ impl Grants {
 impl PartialEq for Grants {
     fn eq(&self, other: &Self) -> bool {
         let headers = |groups: &Vec<CollectionDocument<PermissionGroup>>| {
-            groups.iter().map(|group| group.header).collect::<Vec<_>>()
+            groups.iter().map(|group| group.header).collect_vec()
         };
         self.groups.as_ref().map(headers) == other.groups.as_ref().map(headers)
     }
@@ -118,9 +117,6 @@ fn read(admin: &impl Connection, identity: IdentityId) -> Result<Grants> {
         .into_iter()
         .flat_map(|role| role.contents.groups)
         .chain(groups);
-    let groups = Some(PermissionGroup::get_multiple(
-        &groups.collect::<BTreeSet<_>>(),
-        admin,
-    )?);
+    let groups = Some(PermissionGroup::get_multiple(&groups.collect_set(), admin)?);
     Ok(Grants { groups })
 }

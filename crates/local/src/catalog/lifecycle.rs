@@ -1,6 +1,7 @@
 //! The creation and deletion of databases, and their crash recovery. A database's name stays locked while its files and
 //! its catalog entry change.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::schema::SchemaName;
@@ -109,7 +110,7 @@ impl<H: Host> Catalog<'_, H> {
     pub(crate) fn delete(&self, name: &str) -> Result<()> {
         self.delete_files(name, true, &|| {
             let shards = Part::all(self.shard_count(name)?).skip(1);
-            self.delete_shards(name, &shards.collect::<Vec<_>>())
+            self.delete_shards(name, &shards.collect_vec())
         })
     }
 

@@ -15,6 +15,7 @@ mod unfinished;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
 use bonsaidb_core::connection;
@@ -133,7 +134,10 @@ impl<H: Host> Catalog<'_, H> {
     /// Returns the entries of all databases and shards. It uses no view, so it works even if that is damaged.
     pub fn entries(&self) -> Result<Vec<admin::Database>> {
         let documents = admin::Database::all(&self.host.internal_admin()).query()?;
-        Ok(documents.into_iter().map(|entry| entry.contents).collect())
+        Ok(documents
+            .into_iter()
+            .map(|entry| entry.contents)
+            .collect_vec())
     }
 
     /// Lists the databases that users see: the admin database first, and no shards.

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use bonsaidb_collections::{IteratorExt, sort_by};
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::schema::{SchemaName, Schematic};
 use bonsaidb_engine::stored_schema;
@@ -37,7 +38,7 @@ pub fn rebuild(catalog: &Catalog<'_, impl Host>) -> Result<()> {
             shards::name::shard(name).is_none(),
         )
     };
-    crate::sort::sort_by(&mut parts, |a, b| order(a).cmp(&order(b)));
+    sort_by(&mut parts, |a, b| order(a).cmp(&order(b)));
     for (name, holds_documents) in parts {
         if !catalog.contains(&name)? {
             insert_by_part(catalog, &name, holds_documents)?;
@@ -116,7 +117,7 @@ pub(super) fn schema_of(
     if let Some(schema) = stored_schema(&snapshot, database.name())? {
         return Ok(Some(schema));
     }
-    let collections = stored_collections(&snapshot).collect::<Vec<_>>();
+    let collections = stored_collections(&snapshot).collect_vec();
     if collections.is_empty() {
         return Ok(None);
     }

@@ -1,6 +1,7 @@
 //! The creation and deletion of databases in a cluster. One transaction on the replicated system database `_admin`
 //! changes the list, and each node then creates or deletes its files. So no crash leaves a partial database.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{self, database::ByName};
 use bonsaidb_core::arc_bytes::serde::Bytes;
@@ -40,9 +41,9 @@ impl CatalogEntry {
         let documents = admin.collection::<admin::Database>().all().query()?;
         let entries = documents.iter().map(|document| {
             let id = document.header.id.deserialize()?;
-            Ok((id, serialization::from_slice(&document.contents)?))
+            Ok::<_, core::Error>((id, serialization::from_slice::<Self>(&document.contents)?))
         });
-        let mut entries = entries.collect::<Result<Vec<(u64, CatalogEntry)>>>()?;
+        let mut entries = entries.try_collect_vec()?;
         entries.retain(|(_, entry)| entry.is_valid());
         Ok(entries)
     }
@@ -62,9 +63,7 @@ impl CatalogEntry {
         restored: Option<&[Policy]>,
         is_encrypted: bool,
     ) -> Result<Vec<Self>> {
-        let names = Part::all(shards)
-            .map(|part| part.name(name))
-            .collect::<Vec<_>>();
+        let names = Part::all(shards).map(|part| part.name(name)).collect_vec();
         let origins = cluster.origins(name, names.len(), restored, is_encrypted)?;
         Ok(names
             .into_iter()
@@ -75,7 +74,7 @@ impl CatalogEntry {
                 origin: origin.into(),
                 is_restored: restored.is_some(),
             })
-            .collect())
+            .collect_vec())
     }
 }
 

@@ -9,6 +9,7 @@ mod routing;
 pub(crate) mod steps;
 mod target;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::keyvalue::Timestamp;
 use std::sync::Arc;
@@ -290,7 +291,7 @@ impl HasSchema for Database {
         };
         let items = items.into_iter();
         let unknown = items.filter(|item| item.kind == SchemaChangeKind::UnknownCollection);
-        Ok(unknown.filter_map(|item| item.collection).collect())
+        Ok(unknown.filter_map(|item| item.collection).collect_vec())
     }
 }
 

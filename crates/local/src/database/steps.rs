@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_engine::catalog::step_records::StepRecords;
@@ -60,7 +61,7 @@ impl Database {
         let first_steps = parts
             .iter()
             .filter_map(|part| Some((part, &part.pending(&state.schematic).next()?.name)));
-        let first_steps = first_steps.collect::<Vec<_>>();
+        let first_steps = first_steps.collect_vec();
         let Some((_, step)) = first_steps.first() else {
             return Ok(true);
         };
@@ -140,6 +141,6 @@ impl Storage {
         };
         Part::all(self.catalog().shard_count(name)?)
             .map(read)
-            .collect()
+            .try_collect_vec()
     }
 }

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Mutex, Weak};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::database::ByName;
 use bonsaidb_core::arc_bytes::serde::Bytes;
@@ -33,7 +34,7 @@ impl Layout {
             .map(|(part, catalog_header)| Self {
                 count: part.shards,
                 catalog_header,
-                opened: (0..part.shards).map(|_| Mutex::default()).collect(),
+                opened: (0..part.shards).map(|_| Mutex::default()).collect_vec(),
             }))
     }
 
@@ -74,5 +75,5 @@ pub fn listed_shards(admin: &Arc<OpenDatabase>, database: &str) -> Result<Vec<(P
         let part = name::shard(str::from_utf8(&mapping.key).ok()?)?;
         Some((part, mapping.source))
     });
-    Ok(shards.collect())
+    Ok(shards.collect_vec())
 }

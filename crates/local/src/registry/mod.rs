@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::document::DocumentId;
@@ -112,7 +113,7 @@ impl Registry {
     }
 
     pub fn schemas(&self) -> Vec<Arc<Schematic>> {
-        lock(&self.schemas).values().cloned().collect()
+        lock(&self.schemas).values().cloned().collect_vec()
     }
 
     /// Returns the admin database, reopening it if replication has changed its tables.

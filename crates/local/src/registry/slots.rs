@@ -3,6 +3,8 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use bonsaidb_collections::IteratorExt;
+
 use super::OpenDatabase;
 use crate::sync::lock;
 
@@ -48,7 +50,7 @@ impl Slots {
         let slots = std::mem::take(&mut *lock(&self.0)).into_values();
         slots
             .filter_map(|state| lock(&state).database.take())
-            .collect()
+            .collect_vec()
     }
 }
 

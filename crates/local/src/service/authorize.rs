@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::internal::catalog::keep::has_hidden_names;
@@ -221,7 +222,7 @@ fn blind_saves(database: &Database, request: &Request) -> Vec<(usize, [u8; 32])>
         }
         _ => None,
     });
-    blind.collect()
+    blind.collect_vec()
 }
 
 /// Hides the revisions of those that were merged with stored fields, which could be guessed from the hash.

@@ -3,6 +3,7 @@
 
 use std::time::{Duration, Instant};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::Result;
 use bonsaidb_core::circulate::flume::{self, Sender};
 use bonsaidb_core::connection::HasSession;
@@ -104,7 +105,7 @@ fn register(
         .topic(subject)?;
     parts.push(database.clone());
     let register = |part: &Database| part.state.waiters.register(topic, sender.clone());
-    let mut registrations = parts.iter().map(register).collect::<Vec<_>>();
+    let mut registrations = parts.iter().map(register).collect_vec();
     if database.session().is_some() {
         // A commit there may revoke the permission.
         let admin = database.storage.registry().admin();

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::Result;
 use bonsaidb_core::connection::{ReadLevel, StorageConnection};
 use bonsaidb_core::schema::SchemaName;
@@ -105,6 +106,6 @@ impl Storage {
         Ok(entries
             .map(|(_, entry)| entry.name)
             .filter(is_elsewhere)
-            .collect())
+            .collect_set())
     }
 }

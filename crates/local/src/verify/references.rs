@@ -1,5 +1,6 @@
 //! The search for dangling references. Writes leave none, but data that predates its foreign key may have some.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::{BorrowedDocument, OwnedDocument};
 use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
 use bonsaidb_core::schema::{CollectionName, Schematic};
@@ -35,7 +36,7 @@ impl<'a> ReferenceCheck<'a> {
         Self {
             snapshot,
             schematic,
-            keys: keys.map(|key| (key, 0)).collect(),
+            keys: keys.map(|key| (key, 0)).collect_vec(),
             problems: Vec::new(),
         }
     }

@@ -40,6 +40,7 @@
 
 use std::ops::Bound;
 
+use bonsaidb_collections::sort_by;
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::document::{DocumentId, Header};
 use bonsaidb_core::internal::catalog::versions;
@@ -253,7 +254,7 @@ impl Inspection {
                 })
             })
             .collect::<Result<Vec<_>>>()?;
-        bonsaidb_engine::sort::sort_by(&mut collections, |a, b| a.name.cmp(&b.name));
+        sort_by(&mut collections, |a, b| a.name.cmp(&b.name));
         Ok(collections)
     }
 
@@ -432,7 +433,7 @@ impl Inspection {
         let mut first = Vec::new();
         for shard in &self.shards {
             first.extend(read(shard)?);
-            bonsaidb_engine::sort::sort_by(&mut first, |a, b| position(a).cmp(&position(b)));
+            sort_by(&mut first, |a, b| position(a).cmp(&position(b)));
             first.truncate(limit);
         }
         Ok(first)

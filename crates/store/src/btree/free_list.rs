@@ -5,6 +5,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use bonsaidb_collections::IteratorExt;
+
 use super::Tree;
 use super::header::{Commit, SLOT_BYTES};
 use super::page::{FREE_LIST, checksum, offset_of, push_number, used_bytes};
@@ -117,7 +119,7 @@ impl FreeList {
             others
                 .map(move |(other_start, other_end)| (*start.max(other_start), *end.min(other_end)))
         });
-        Self(overlaps.collect())
+        Self(overlaps.collect_map())
     }
 
     pub fn insert(&mut self, extent: &Range<u64>) {

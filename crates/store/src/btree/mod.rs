@@ -37,6 +37,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 pub(crate) use self::cursor::Cursor;
+
+use bonsaidb_collections::IteratorExt;
+
 use self::cursor::KeySpan;
 pub(crate) use self::damage::DamagedRange;
 pub(crate) use self::file_info::{FileInfo, OnDamage};
@@ -305,7 +308,7 @@ impl BTreeFile {
         rows: impl IntoIterator<Item = Row<'r>>,
         packed: &PackedTables,
     ) -> Result<Arc<Tree>> {
-        let cleared = &ranges.into_iter().map(KeySpan::new).collect::<Vec<_>>();
+        let cleared = &ranges.into_iter().map(KeySpan::new).collect_vec();
         self.commit_all(Batch {
             cleared,
             ..Batch::new(&mut rows.into_iter().map(Edit::Insert), packed)

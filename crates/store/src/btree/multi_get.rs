@@ -3,6 +3,8 @@
 
 use std::ops::Range;
 
+use bonsaidb_collections::IteratorExt;
+
 use super::leaf::Leaf;
 use super::page::{BRANCH, Branch, LEVELS_MAX, PageRef, offset_of};
 use super::page_file::Page;
@@ -52,7 +54,7 @@ impl Tree {
             .iter()
             .zip(&values)
             .filter(|(_, value)| value.is_none());
-        let missed = missed.map(|(key, _)| *key).collect::<Vec<_>>();
+        let missed = missed.map(|(key, _)| *key).collect_vec();
         let mut are_read = [false; PREFETCH_KEYS];
         let found = self.find_in_pages(table, &missed, &mut are_read);
         let read = (0..missed.len()).filter(|position| are_read[*position]);

@@ -5,6 +5,8 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, RwLock, Weak};
 
+use bonsaidb_collections::IteratorExt;
+
 use super::{Backing, EntryKind, Folder, OpenMode};
 use crate::sync::lock;
 
@@ -84,7 +86,7 @@ impl Folder for MemoryFolder {
             .filter_map(|name| name.strip_prefix(&prefix))
             .filter(|name| !name.is_empty() && !name.contains('/'))
             .map(str::to_owned)
-            .collect())
+            .collect_vec())
     }
 
     fn create_folder(&self, path: &str) -> io::Result<()> {

@@ -9,6 +9,8 @@ use std::sync::{Arc, Mutex};
 use std::task::Waker;
 use std::thread;
 
+use bonsaidb_collections::sort_by_key;
+
 use super::Instance;
 use crate::sync::lock;
 use crate::txn::CommitQueueEntry;
@@ -66,7 +68,7 @@ fn run(requests: &Receiver<SyncRequest>) {
         batch.push(first);
         batch.extend(requests.try_iter());
         // Commits that are already durable must not wait for the next sync.
-        batch.sort_unstable_by_key(|request| request.entry.commit_point);
+        sort_by_key(&mut batch, |request| request.entry.commit_point);
         batch.drain(..).for_each(SyncRequest::serve);
     }
 }

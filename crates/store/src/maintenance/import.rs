@@ -8,8 +8,9 @@
 //! 2. No write set outside the file overlaps the imported range. Its older rows would hide the new ones.
 //! 3. The target table is not dropped, so a sweep misses no row, and its creation is durable.
 
-use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
+
+use bonsaidb_collections::LiteMap;
 
 use crate::error::{Error, Result};
 use crate::ids::{Scope, TableId};
@@ -27,7 +28,7 @@ pub struct Import {
     /// Keys of rows and values, one after the other.
     bytes: Vec<u8>,
     /// The rows of each table.
-    tables: BTreeMap<TableId, Vec<RowSpan>>,
+    tables: LiteMap<TableId, Vec<RowSpan>>,
     /// The first row that cannot be stored.
     error: Option<Error>,
 }
@@ -116,7 +117,7 @@ impl Import {
     /// Sorts the rows by key, stably.
     fn sort(&mut self) {
         let mut tables = std::mem::take(&mut self.tables);
-        for spans in tables.values_mut() {
+        for (_, spans) in &mut tables {
             self.sort_from(0, spans);
         }
         self.tables = tables;

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::btree::DamagedRange;
 use crate::error::Result;
 use crate::ids::TableId;
@@ -57,7 +59,7 @@ pub(crate) fn damaged_pages(inner: &Instance) -> Result<Vec<DamagedPage>> {
             rows: BTreeMap::new(),
         }
     });
-    Ok(pages.collect())
+    Ok(pages.collect_vec())
 }
 
 pub(crate) fn replace(inner: &Instance, page: &DamagedPage) -> Result<()> {

@@ -1,9 +1,10 @@
 //! The integrity check of a database file.
 
-use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::ops::ControlFlow;
 use std::sync::Arc;
+
+use bonsaidb_collections::LiteMap;
 
 use super::OnProgress;
 use crate::error::{Error, KeyGap, Result};
@@ -119,7 +120,7 @@ fn from_disk(inner: &Instance, published: &Version) -> Result<Version> {
 
 fn read(published: &Version, report: &mut Verification, progress: OnProgress<'_>) -> Result<()> {
     let catalog = &published.catalog;
-    let mut orphans: BTreeMap<TableId, u64> = BTreeMap::new();
+    let mut orphans: LiteMap<TableId, u64> = LiteMap::new();
     let count_row = |report: &mut Verification, row_key: &[u8], value: &[u8]| {
         let Some((table, key)) = split_row_key(row_key) else {
             return;

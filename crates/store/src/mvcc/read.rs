@@ -3,6 +3,8 @@
 use std::iter::FusedIterator;
 use std::ops::{Bound, ControlFlow};
 
+use bonsaidb_collections::IteratorExt;
+
 use super::{Merge, Probe, ScanItem};
 use crate::error::{Error, Result};
 use crate::ids::TableId;
@@ -128,7 +130,7 @@ impl<'a> Entries<'a> {
     ///
     /// Those of [`Entries::visit`].
     pub fn keys(self, limit: usize) -> Result<Vec<Vec<u8>>> {
-        self.take(limit).map(|row| Ok(row?.0)).collect()
+        self.take(limit).map(|row| Ok(row?.0)).try_collect_vec()
     }
 
     /// Counts the remaining entries. Past the last recent write, it counts whole leaves at once.

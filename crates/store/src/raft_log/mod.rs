@@ -18,6 +18,9 @@ use std::sync::{Arc, Mutex, OnceLock};
 pub(crate) use self::cache::RaftLogCache;
 pub use self::entry::{Content, Entry, EntryId, Members, Proposal, Step, WriteSet};
 pub(crate) use self::entry::{last_entry, read_members, set_members};
+
+use bonsaidb_collections::IteratorExt;
+
 use crate::encryption::MasterKeys;
 use crate::error::{Error, Result};
 use crate::files::{DatabaseFiles, SNAPSHOT_FILE};
@@ -104,7 +107,7 @@ impl RaftLog {
 
     /// Returns the available entries after `after`, through `up_to`.
     pub fn read(&self, after: LogIndex, up_to: LogIndex) -> Vec<Entry> {
-        lock(&self.cache).range(after, up_to).cloned().collect()
+        lock(&self.cache).range(after, up_to).cloned().collect_vec()
     }
 
     /// Appends entries, replacing those with the same or higher indexes. They are durable after [`sync`](Self::sync).

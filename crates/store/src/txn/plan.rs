@@ -6,6 +6,8 @@
 
 use std::ops::Bound;
 
+use bonsaidb_collections::IteratorExt;
+
 use super::draft::{Append, MergedKey, NUMBER_BYTES};
 use super::{CatalogChange, Draft, ReadView, WriteKind};
 use crate::catalog::{Catalog, NEXT_TABLE_KEY};
@@ -537,7 +539,7 @@ impl Read for Plan<'_> {
             .map(|writes| Layer::of_writes(writes, range));
         let layers = layers.chain(self.head.published.layers(table, range, direction));
         Ok(Entries::new(Merge::new(
-            layers.collect(),
+            layers.collect_vec(),
             stored,
             direction,
         )?))

@@ -12,6 +12,8 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::task::Waker;
 use std::time::Instant;
 
+use bonsaidb_collections::IteratorExt;
+
 use super::CommitQueueEntry;
 use crate::environment::yield_while;
 use crate::ids::{LogIndex, Progress};
@@ -175,9 +177,9 @@ impl Quorum {
 
     /// Wakes all waiting threads, and the tasks whose commits are ready.
     pub(crate) fn notify(&self) {
-        let ready: Vec<_> = lock(&self.waiting)
+        let ready = lock(&self.waiting)
             .extract_if(.., |(entry, _)| self.is_ready(entry))
-            .collect();
+            .collect_vec();
         self.changed.notify_all();
         for (_, waker) in ready {
             waker.wake();

@@ -2,6 +2,8 @@
 
 use std::ops::Bound;
 
+use bonsaidb_collections::sort_by;
+
 use crate::ids::TableId;
 use crate::key::Key;
 use crate::rows::{KeyRange, is_empty_range};
@@ -126,7 +128,7 @@ impl Interval {
 /// Sorts intervals, and merges those that overlap.
 #[cold]
 fn merge(ranges: &mut Vec<Interval>) {
-    ranges.sort_unstable_by(|one, other| one.start.cmp(&other.start));
+    sort_by(ranges, |one, other| one.start.cmp(&other.start));
     ranges.dedup_by(|next, last| {
         let overlaps = last.ends_after(&next.start);
         if overlaps && last.end.as_ref().is_some_and(|end| next.ends_after(end)) {

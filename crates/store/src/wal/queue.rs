@@ -14,6 +14,8 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 
+use bonsaidb_collections::IteratorExt;
+
 use super::record::EncodedRecord;
 use crate::error::Error;
 use crate::ids::StreamId;
@@ -168,7 +170,7 @@ impl Queue {
         }
         self.rejected = (self.rejected.0 + 1, Some(Arc::clone(cause)));
         self.check();
-        streams.into_iter().collect()
+        streams.into_iter().collect_vec()
     }
 
     fn requeue(&mut self, queued: QueuedRecord, rejected: &HashSet<StreamId>) {

@@ -2,6 +2,8 @@
 
 use std::fmt::Write;
 
+use bonsaidb_collections::IteratorExt;
+
 use super::BonsaiAction;
 use crate::auth::statements::{Action, ActionName, Identifier, ResourceName};
 use crate::value::serialization::to_identifier;
@@ -14,7 +16,7 @@ use crate::value::serialization::to_identifier;
 /// A message that lists the valid names.
 pub fn parse_action_name(text: &str) -> Result<ActionName, String> {
     let segments = text.split('.').map(|segment| segment.to_owned().into());
-    let name = ActionName(segments.collect());
+    let name = ActionName(segments.collect_vec());
     let known = || BonsaiAction::EVERY.iter().map(Action::name);
     // The length of the common prefix.
     let common = |other: &ActionName| {
@@ -27,8 +29,8 @@ pub fn parse_action_name(text: &str) -> Result<ActionName, String> {
     }
     let mut others = known()
         .filter(|one| common(one) == matched)
-        .map(|one| ActionName(one.0.into_iter().take(matched + 1).collect()).to_string())
-        .collect::<Vec<_>>();
+        .map(|one| ActionName(one.0.into_iter().take(matched + 1).collect_vec()).to_string())
+        .collect_vec();
     others.dedup();
     Err(format!("there are {}", others.join(", ")))
 }
@@ -67,7 +69,7 @@ pub fn parse_resource_name(text: &str) -> Result<ResourceName<'static>, String> 
             text_identifier(&key.join(".")),
         ],
         [kind, ..] if kind == "keyvalue" => {
-            below.iter().map(|name| text_identifier(name)).collect()
+            below.iter().map(|name| text_identifier(name)).collect_vec()
         }
         [name]
             if ["user", "role", "authentication-token"].contains(&&*top[0])
@@ -87,12 +89,12 @@ pub fn parse_resource_name(text: &str) -> Result<ResourceName<'static>, String> 
         }
         // A user, a role or the vault.
         [first, ..] if is_number(first) || ["*", "key", "pubsub"].contains(&&**first) => {
-            below.iter().map(|part| identifier(part)).collect()
+            below.iter().map(|part| identifier(part)).collect_vec()
         }
         [_, ..] => in_collection(below)
             .iter()
             .map(|part| identifier(part))
-            .collect(),
+            .collect_vec(),
         [] => Vec::new(),
     };
     Ok(parts.into_iter().fold(name, ResourceName::and))

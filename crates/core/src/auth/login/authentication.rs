@@ -7,7 +7,8 @@ use crate::auth::statements::Action;
 pub use credentials::*;
 
 /// A method of authentication.
-#[derive(Action, Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Action, Clone, Copy, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum AuthenticationMethod {
     /// With a token.
     Token,

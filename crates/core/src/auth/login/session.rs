@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use bonsaidb_collections::IteratorExt;
+use serde::Serialize;
 
 use crate::auth::login::Identity;
 #[cfg(feature = "token-authentication")]
@@ -14,12 +15,14 @@ use crate::value::names::ADMIN_DATABASE_NAME;
 use crate::{Error, Result};
 
 /// The id of a session, unique within a running storage.
-#[derive(Default, Clone, Copy, Eq, PartialEq, Hash, Debug, Serialize, Deserialize)]
+#[derive(Default, Clone, Copy, Eq, PartialEq, Hash, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 #[serde(transparent)]
 pub struct SessionId(pub u64);
 
 /// The identity and the permissions of a connection. Sessions are equal if their identities are.
-#[derive(Default, Clone, Debug, Serialize, Deserialize)]
+#[derive(Default, Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 #[must_use]
 pub struct Session {
     /// The id, if the storage keeps this session.
@@ -31,7 +34,8 @@ pub struct Session {
 }
 
 /// The authentication state of a session.
-#[derive(Default, Hash, Eq, PartialEq, Clone, Debug, Serialize, Deserialize)]
+#[derive(Default, Hash, Eq, PartialEq, Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum SessionAuthentication {
     /// Anonymous.
     #[default]
@@ -129,7 +133,7 @@ fn accesses_credentials(resource: &[Identifier<'_>], action: &impl Action) -> bo
         && *root == Identifier::from("bonsaidb")
         && {
             let name = action.name();
-            let segments = name.0.iter().map(|segment| &**segment).collect::<Vec<_>>();
+            let segments = name.0.iter().map(|segment| &**segment).collect_vec();
             matches!(segments[..], ["Database", kind, ..] if kind != "Compact")
         }
 }

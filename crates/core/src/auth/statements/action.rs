@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::fmt::{self, Display};
 use std::ops::ControlFlow;
 
+use bonsaidb_collections::IteratorExt;
 use serde::{Deserialize, Serialize};
 
 /// An operation that permissions can allow.
@@ -65,7 +66,7 @@ pub enum ActionNameList {
 
 crate::support::impl_from! { for ActionNameList:
     [T: Action] |action: T| Self::List(vec![action.name()]);
-    [T: Action] |actions: Vec<T>| Self::List(actions.iter().map(Action::name).collect());
+    [T: Action] |actions: Vec<T>| Self::List(actions.iter().map(Action::name).collect_vec());
 }
 
 #[cfg(test)]

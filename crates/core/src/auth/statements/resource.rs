@@ -3,6 +3,7 @@
 
 use std::fmt::{self, Display};
 
+use bonsaidb_collections::IteratorExt;
 use serde::{Deserialize, Serialize};
 
 use super::Identifier;
@@ -41,7 +42,7 @@ impl<'a> ResourceName<'a> {
 
     /// Returns a copy that borrows nothing.
     pub fn to_owned(&self) -> ResourceName<'static> {
-        ResourceName(self.0.iter().map(Identifier::to_owned).collect())
+        ResourceName(self.0.iter().map(Identifier::to_owned).collect_vec())
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::fmt::{self, Display};
 
+use bonsaidb_collections::IteratorExt;
 use serde::{Deserialize, Serialize};
 
 use super::resource::write_joined;
@@ -60,7 +61,7 @@ impl Statement {
         II::Item: Into<ResourceName<'static>>,
     {
         Self {
-            resources: resources.into_iter().map(Into::into).collect(),
+            resources: resources.into_iter().map(Into::into).collect_vec(),
             actions: None,
             configuration: None,
         }

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::hash::{BuildHasher, Hash, RandomState};
 use std::sync::LazyLock;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_pot::Tree;
 
 pub(super) fn hash(value: impl Hash) -> u64 {
@@ -100,7 +101,7 @@ pub(super) fn of_key(key: &Tree<'_>) -> u64 {
 
 /// Returns the names of all entries in these values, at any depth.
 pub(super) fn names<'a>(trees: &[Tree<'a>]) -> HashSet<&'a str> {
-    let (mut names, mut pending) = (HashSet::new(), trees.iter().collect::<Vec<_>>());
+    let (mut names, mut pending) = (HashSet::new(), trees.iter().collect_vec());
     while let Some(tree) = pending.pop() {
         match tree {
             Tree::List(elements) => pending.extend(elements),

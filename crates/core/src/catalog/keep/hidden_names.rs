@@ -2,9 +2,10 @@
 //!
 //! Such a name is either unknown to the writer, or cleared by it. The type that reads the result tells some cases apart.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 use std::ptr;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_pot::Tree;
 
 use super::digest::{Digest, hash};
@@ -66,7 +67,7 @@ impl Keeper<'_> {
         let mut listed = HashSet::new();
         let paths = unknown.iter().filter(|one| listed.insert(one.place));
         let paths = paths.map(|one| one.location.path_of(one.name));
-        Vec::from_iter(paths.take(NAMES_MAX).collect::<BTreeSet<_>>())
+        Vec::from_iter(paths.take(NAMES_MAX).collect_set())
     }
 
     /// Whether these entries of `tree` all belong to maps. A struct refuses a field that is given twice, or does not write it back.

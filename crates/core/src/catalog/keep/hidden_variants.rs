@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::{HashMap, HashSet};
 use std::ptr;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_pot::Tree;
 
 use super::RoundTrip;
@@ -106,7 +107,7 @@ impl<'a> Merge<'_, 'a> {
         let mut kept = self.found.unknown.split_off(first);
         kept.retain(|one| !aliases.contains(&one.digest));
         let paths = kept.iter().filter(|one| !one.is_none);
-        let mut paths: Vec<_> = paths.map(|one| one.path.clone()).collect();
+        let mut paths = paths.map(|one| one.path.clone()).collect_vec();
         if !is_flattened(before) {
             self.found.lost.extend(paths);
             return values[2].clone();

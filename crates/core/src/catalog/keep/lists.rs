@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::mem::{replace, take};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_pot::Tree;
 
 use super::digest::{Digest, Part, names};
@@ -25,7 +26,7 @@ impl<'a> Merge<'_, 'a> {
             if all.iter().any(|one| *one != all[0])
                 && lists.iter().all(|list| list.len() == all.len()));
         let (sources, origins) = if is_tuple {
-            let positions: Pairs = (0..after.len()).map(Some).collect();
+            let positions: Pairs = (0..after.len()).map(Some).collect_vec();
             (positions.clone(), positions)
         } else {
             (sources(stored, before), origins(location, before, after))
@@ -57,7 +58,7 @@ impl<'a> Merge<'_, 'a> {
         let left = (0..stored.len())
             .filter(|at| !is_merged[*at] && (!new.is_empty() || read[*at].is_none()));
         let left = left.map(|at| (location.element(at), &stored[at], read[at]));
-        self.lose(left.collect(), &new);
+        self.lose(left.collect_vec(), &new);
         merged
     }
 
@@ -135,8 +136,8 @@ fn pair(old: &[Tree<'_>], new: &[Tree<'_>], names: Option<&HashSet<&str>>) -> Pa
             skips_none: true,
             names,
         };
-        let old: Vec<_> = old.iter().map(|element| digest.of(element)).collect();
-        let new: Vec<_> = new.iter().map(|element| digest.of(element)).collect();
+        let old = old.iter().map(|element| digest.of(element)).collect_vec();
+        let new = new.iter().map(|element| digest.of(element)).collect_vec();
         let mut free = HashMap::<u64, VecDeque<usize>>::new();
         for at in (0..old.len()).filter(|at| !is_taken[*at]) {
             if old.len() == new.len() && old[at] == new[at] && pairs[at].is_none() {

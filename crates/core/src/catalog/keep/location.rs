@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::iter::successors;
 use std::rc::Rc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_pot::Tree;
 
 use crate::value::types::{Enum, Struct, Tagging, Type};
@@ -49,7 +50,7 @@ impl<'a> Location<'a> {
     /// Returns the path of a field or variant at this location.
     pub fn path_of(&self, name: &str) -> String {
         let above = self.and_above().filter_map(|one| one.0.name.as_deref());
-        let mut names: Vec<_> = [name].into_iter().chain(above).collect();
+        let mut names = [name].into_iter().chain(above).collect_vec();
         names.reverse();
         names.join(".")
     }

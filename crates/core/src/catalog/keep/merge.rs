@@ -3,6 +3,7 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashMap};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_pot::Tree;
 
 use super::digest::{Digest, hash, of_key};
@@ -114,7 +115,7 @@ impl<'t, 'a> Inputs<'t, 'a> {
                 (Step::Field(own), Change::FieldRenamedByWriter(new)) => Some((own, new)),
                 _ => None,
             })
-            .collect()
+            .collect_vec()
         })
     }
 }
@@ -365,7 +366,7 @@ impl<'a> Merge<'_, 'a> {
 
 fn keys<'t, 'a>(tree: &'t Tree<'a>) -> Vec<&'t Tree<'a>> {
     match tree {
-        Tree::Map(entries) => entries.iter().map(|(key, _)| key).collect(),
+        Tree::Map(entries) => entries.iter().map(|(key, _)| key).collect_vec(),
         _ => Vec::new(),
     }
 }

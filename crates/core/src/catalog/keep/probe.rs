@@ -4,6 +4,7 @@
 
 use std::collections::HashSet;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_pot::Tree;
 
 use super::digest::Digest;
@@ -33,7 +34,7 @@ pub(super) fn merge(
         ..style
     };
     let (mut ignored, mut probes) = (HashSet::new(), 0..PROBES_MAX);
-    let (groups, mut undecided) = (found.groups.keys().copied().collect::<Vec<_>>(), Vec::new());
+    let (groups, mut undecided) = (found.groups.keys().copied().collect_vec(), Vec::new());
     let mut pending = vec![&groups[..]];
     while let Some(some) = pending.pop() {
         let tried: HashSet<u64> = some.iter().copied().collect();
@@ -58,7 +59,7 @@ pub(super) fn merge(
         }
     }
     Merged {
-        lost: found.unknown.into_iter().map(|one| one.path).collect(),
+        lost: found.unknown.into_iter().map(|one| one.path).collect_vec(),
         ..after.to_vec().into()
     }
 }
@@ -99,12 +100,12 @@ pub(super) fn contents(after: &[u8], tree: &Tree<'_>) -> Vec<u8> {
 /// Copies a value. `edit` gets each of its parts with the copy of that part.
 pub(super) fn edited<'a>(tree: &Tree<'a>, edit: &dyn Fn(&Tree<'a>, &mut Tree<'a>)) -> Tree<'a> {
     let mut copy = match tree {
-        Tree::List(all) => Tree::List(all.iter().map(|one| edited(one, edit)).collect()),
+        Tree::List(all) => Tree::List(all.iter().map(|one| edited(one, edit)).collect_vec()),
         Tree::Map(all) => {
             let entries = all
                 .iter()
                 .map(|(key, one)| (key.clone(), edited(one, edit)));
-            Tree::Map(entries.collect())
+            Tree::Map(entries.collect_vec())
         }
         Tree::Variant(name, content) => Tree::Variant(name, Box::new(edited(content, edit))),
         Tree::Scalar(_) | Tree::Text(_) | Tree::Name(_) => tree.clone(),
@@ -117,7 +118,7 @@ fn kept(contents: Vec<u8>, found: Findings) -> Merged {
     Merged {
         contents,
         unknown: found.unknown,
-        lost: found.lost.into_iter().collect(),
-        misread: found.misread.into_iter().collect(),
+        lost: found.lost.into_iter().collect_vec(),
+        misread: found.misread.into_iter().collect_vec(),
     }
 }

@@ -1,5 +1,6 @@
 //! The part of a stored value that a type reads, judged by its description alone. An opaque part reads everything.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_pot::Tree;
 
 use super::location::Location;
@@ -22,7 +23,7 @@ pub(super) fn at<'a>(location: &Location<'a>, stored: &Tree<'a>) -> Tree<'a> {
         }
         Tree::List(elements) => {
             let project = |(position, element)| at(&location.element(position), element);
-            Tree::List(elements.iter().enumerate().map(project).collect())
+            Tree::List(elements.iter().enumerate().map(project).collect_vec())
         }
         Tree::Map(entries) => {
             let (tag, location) = (location.tag(), location.entries_of(stored));
@@ -30,7 +31,7 @@ pub(super) fn at<'a>(location: &Location<'a>, stored: &Tree<'a>) -> Tree<'a> {
                 let read = read_key(&location, key, tag)?;
                 Some((read, at(&location.entry(stored, key), value)))
             };
-            Tree::Map(entries.iter().filter_map(project).collect())
+            Tree::Map(entries.iter().filter_map(project).collect_vec())
         }
         Tree::Scalar(_) | Tree::Text(_) => stored.clone(),
     }

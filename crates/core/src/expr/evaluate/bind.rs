@@ -5,6 +5,8 @@ use std::cell::Cell;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::{Arc, OnceLock};
 
+use bonsaidb_collections::IteratorExt;
+
 use super::affinity::Keys;
 use super::derived::GroupBinder;
 use super::dynamic::SOME;
@@ -179,7 +181,7 @@ impl<'a> Binder<'a> {
                 let operands = all.iter().map(|one| self.predicate(scope, one));
                 Predicate::junction(
                     matches!(filter, Filter::And(_)),
-                    operands.collect::<Result<_>>()?,
+                    operands.try_collect_vec()?,
                 )
             }
             Filter::Not(inner) => self.predicate(scope, inner)?.negated(),
@@ -294,7 +296,7 @@ impl<'a> Binder<'a> {
             .take(1)
             .cloned()
             .chain([Segment::Index(0)])
-            .collect();
+            .collect_vec();
         Ok(scope)
     }
 
@@ -379,7 +381,7 @@ impl Column {
 fn folded(test: &Test) -> Test {
     match test {
         Test::Compare(comparison, literal) => Test::Compare(*comparison, literal.folded()),
-        Test::In(literals) => Test::In(literals.iter().map(Literal::folded).collect()),
+        Test::In(literals) => Test::In(literals.iter().map(Literal::folded).collect_vec()),
         Test::StartsWith(prefix) => Test::StartsWith(lowercase(prefix)),
         Test::EndsWith(suffix) => Test::EndsWith(lowercase(suffix)),
         Test::Contains(literal) => Test::Contains(literal.folded()),
@@ -422,8 +424,8 @@ pub(super) fn compare(
         };
         let constants = literals
             .iter()
-            .map(|literal| Ok(Keys::of(&literal.value()?)));
-        Residual::Untyped(column, positive, constants.collect::<Result<_>>()?).into()
+            .map(|literal| literal.value().map(|value| Keys::of(&value)));
+        Residual::Untyped(column, positive, constants.try_collect_vec()?).into()
     } else {
         RangeTest::new(column, ranges).into_predicate()
     };

@@ -5,6 +5,8 @@
 
 use std::cmp::Ordering;
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::expr::syntax::{Comparison, Segment};
 use crate::value::key::append_field;
 use crate::value::serialization::Value;
@@ -69,7 +71,7 @@ pub(super) fn encode(value: &Value, key: &mut Vec<u8>) {
         Value::Bytes(content) => bytes(BYTES, content, key),
         Value::List(elements) => parts(
             LIST,
-            elements.iter().map(|one| part(&[one])).collect(),
+            elements.iter().map(|one| part(&[one])).collect_vec(),
             false,
             key,
         ),
@@ -80,7 +82,7 @@ pub(super) fn encode(value: &Value, key: &mut Vec<u8>) {
                 entries
                     .iter()
                     .map(|(name, value)| part(&[name, value]))
-                    .collect(),
+                    .collect_vec(),
                 true,
                 key,
             ),

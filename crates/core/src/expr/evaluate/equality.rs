@@ -6,6 +6,8 @@
 use std::any::TypeId;
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
+
 use super::Column;
 use super::normal::{self, Meaning, has_part, walk};
 use super::slot::Slot;
@@ -48,7 +50,7 @@ impl Equality {
             has_true_lists: has_true_lists(slot, slot.root, false, &mut Vec::new()),
             slot: slot.clone(),
         });
-        let doubts = doubts.collect();
+        let doubts = doubts.collect_vec();
         Self { normal, doubts }
     }
 }

@@ -2,6 +2,8 @@
 
 use std::fmt::{Display, Write};
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::Error;
 use crate::expr::syntax::{DisplayPath, Segment};
 
@@ -54,7 +56,7 @@ fn truncated(message: &str) -> String {
 
 /// Returns the number of bytes to insert and delete, ignoring case. Two swapped letters then count as much as one wrong letter.
 pub(crate) fn edit_distance(one: &str, other: &str) -> usize {
-    let mut row: Vec<usize> = (0..=other.len()).collect();
+    let mut row: Vec<usize> = (0..=other.len()).collect_vec();
     for byte in one.bytes() {
         let mut diagonal = row[0];
         row[0] += 1;

@@ -1,6 +1,8 @@
 //! The key of one field, read without decoding the others. Access rules need it to tell whose document that is, even if it does
 //! not decode as a whole.
 
+use bonsaidb_collections::IteratorExt;
+
 use super::step::Step;
 use super::{Column, Evaluator, Predicate, Source, dynamic, ranges};
 use crate::expr::reflect::{Codec, Role};
@@ -49,10 +51,10 @@ impl Evaluator {
     #[cold]
     pub fn salvage_match(&self, predicate: &Predicate, contents: &[u8]) -> Option<bool> {
         let junction = |all: &[Predicate], decisive: bool| {
-            let results: Vec<_> = all
+            let results = all
                 .iter()
                 .map(|one| self.salvage_match(one, contents))
-                .collect();
+                .collect_vec();
             if results.contains(&Some(decisive)) {
                 Some(decisive)
             } else {

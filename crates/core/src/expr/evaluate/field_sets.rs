@@ -3,6 +3,8 @@
 //! A field sets three bits of a word, by a hash of its Rust name (a Bloom filter). So a stored set keeps its meaning in the next release
 //! of a program. Every doubt counts as a change.
 
+use bonsaidb_collections::IteratorExt;
+
 use super::Evaluator;
 use crate::expr::reflect::{Levels, Role, Shape};
 use crate::expr::syntax::{Filter, Segment, Test};
@@ -55,7 +57,7 @@ impl FieldBits {
         let members = members
             .filter(|member| matches!(member.role(), Role::Plain | Role::Defaulted | Role::Custom));
         let bits = members.map(|member| (member.name(), bits_of(member.rust_name())));
-        Self(bits.collect())
+        Self(bits.collect_vec())
     }
 
     fn find(&self, name: &[u8]) -> Option<u32> {

@@ -7,6 +7,8 @@
 use std::hash::{Hash, Hasher};
 use std::mem::discriminant;
 
+use bonsaidb_collections::{sort, sort_by};
+
 use super::predicate::Residual;
 use super::step::Step;
 use super::{Column, Evaluator, Predicate, RangeTest};
@@ -159,14 +161,17 @@ fn simplify(ty: &mut Type) {
     match ty {
         Type::Known(_, stored) => *ty = std::mem::take(&mut **stored),
         Type::Struct(one) => {
-            one.fields.sort_by(|one, other| one.name.cmp(&other.name));
+            sort_by(&mut one.fields, |one, other| one.name.cmp(&other.name));
             for field in &mut one.fields {
                 field.absent = Absent::Constant(default_of(field));
-                field.aliases.sort();
+                sort(&mut field.aliases);
                 field.with.truncate(1);
             }
         }
-        Type::Enum(one) => one.variants.iter_mut().for_each(|one| one.aliases.sort()),
+        Type::Enum(one) => one
+            .variants
+            .iter_mut()
+            .for_each(|one| sort(&mut one.aliases)),
         _ => {}
     }
     ty.children_mut().into_iter().for_each(simplify);

@@ -3,6 +3,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
+
 use super::Column;
 use super::affinity::Keys;
 use super::ranges::{self, KeyRange};
@@ -129,7 +131,7 @@ impl RangeTest {
     fn change(&mut self, change: fn(Vec<KeyRange>) -> Vec<KeyRange>) {
         self.ranges = change(std::mem::take(&mut self.ranges));
         if self.column.stored.is_some_and(|field| field.is_word()) {
-            self.words = self.ranges.iter().map(ranges::words).collect();
+            self.words = self.ranges.iter().map(ranges::words).collect_vec();
         }
     }
 
@@ -187,10 +189,10 @@ impl Predicate {
     pub(super) fn negated(self) -> Self {
         let mut test = match self {
             Self::And(all) => {
-                return Self::junction(false, all.into_iter().map(Self::negated).collect());
+                return Self::junction(false, all.into_iter().map(Self::negated).collect_vec());
             }
             Self::Or(all) => {
-                return Self::junction(true, all.into_iter().map(Self::negated).collect());
+                return Self::junction(true, all.into_iter().map(Self::negated).collect_vec());
             }
             Self::Not(inner) => return *inner,
             Self::Ranges(test) if !test.is_each() => test,

@@ -11,6 +11,7 @@
 use std::any::TypeId;
 use std::time::SystemTime;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_pot::{Dictionary, Extractor, FieldCursor, Scalar};
 use ordered_varint::Variable;
 
@@ -261,6 +262,6 @@ fn positions(source: &Source, dictionary: &Dictionary, shape: usize) -> Option<V
     Some(
         positions
             .map(|position| position.try_into().unwrap_or(u16::MAX))
-            .collect(),
+            .collect_vec(),
     )
 }

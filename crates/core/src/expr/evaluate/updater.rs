@@ -6,6 +6,8 @@
 use std::any::Any;
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
+
 use super::bind::Binder;
 use super::edited::{Before, Edited};
 use super::errors::refused;
@@ -97,7 +99,7 @@ impl Updater {
             )),
         });
         Ok(Self {
-            changes: changes.collect::<Result<_>>()?,
+            changes: changes.try_collect_vec()?,
             source: source.clone(),
         })
     }

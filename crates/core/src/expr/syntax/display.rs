@@ -2,6 +2,8 @@
 
 use std::fmt::{self, Display, Formatter};
 
+use bonsaidb_collections::IteratorExt;
+
 use super::path::{Quoted, is_identifier};
 use super::{
     Aggregate, Comparison, DisplayPath, Expression, Filter, Literal, Order, Path, Referrers, Test,
@@ -138,8 +140,5 @@ impl Display for Referrers {
 }
 
 fn list(items: impl Iterator<Item = impl Display>) -> String {
-    items
-        .map(|item| item.to_string())
-        .collect::<Vec<_>>()
-        .join(", ")
+    items.map(|item| item.to_string()).collect_vec().join(", ")
 }

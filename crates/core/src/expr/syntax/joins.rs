@@ -1,6 +1,7 @@
 //! The joins of an expression. Each names its collection, so permissions, access rules, closures and live queries find them
 //! without a schema.
 
+use bonsaidb_collections::sort;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -68,7 +69,7 @@ pub trait Joined {
                 is_listed: matches!(join, Join::Referrers(..)),
             });
         });
-        all.sort();
+        sort(&mut all);
         all.dedup();
         all
     }

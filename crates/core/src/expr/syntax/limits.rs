@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::fmt;
 use std::marker::PhantomData;
 
+use bonsaidb_collections::IteratorExt;
 use serde::de::{Deserialize, Deserializer, Error as _, SeqAccess, Visitor};
 
 use super::{Expression, Filter, Literal, Segment, Test};
@@ -168,7 +169,10 @@ pub(crate) fn paths<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<super::Pat
     #[serde(transparent)]
     struct Bounded(#[serde(deserialize_with = "list")] super::Path);
 
-    Ok(list(from)?.into_iter().map(|Bounded(path)| path).collect())
+    Ok(list(from)?
+        .into_iter()
+        .map(|Bounded(path)| path)
+        .collect_vec())
 }
 
 struct List<T>(PhantomData<T>);

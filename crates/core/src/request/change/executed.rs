@@ -1,6 +1,6 @@
 //! Records of committed transactions: the ids of the documents and key-value entries that they changed.
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::value::document::DocumentId;
 use crate::value::names::CollectionName;
@@ -13,7 +13,7 @@ use crate::value::names::CollectionName;
 /// # use bonsaidb_core::schema::{Collection, SerializedCollection};
 /// # use bonsaidb_local::Database;
 /// # use bonsaidb_local::config::{Builder, StorageConfiguration};
-/// # use serde::{Deserialize, Serialize};
+/// # use serde::{Serialize};
 /// # #[derive(Debug, Serialize, Deserialize, Collection)]
 /// # #[collection(name = "shapes")]
 /// # struct Shape { sides: u32 }
@@ -32,7 +32,8 @@ use crate::value::names::CollectionName;
 /// # Ok(())
 /// # }
 /// ```
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct Executed {
     /// The id. Ids increase with each transaction, and may have gaps.
     pub id: u64,
@@ -41,7 +42,8 @@ pub struct Executed {
 }
 
 /// The changes of one transaction.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum Changes {
     /// Documents.
     Documents(DocumentChanges),
@@ -68,7 +70,8 @@ impl Changes {
 }
 
 /// The documents a transaction changed, in the order of its operations.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct DocumentChanges {
     /// The distinct collections, in the order of their first use.
     pub collections: Vec<CollectionName>,
@@ -161,7 +164,8 @@ impl IntoIterator for DocumentChanges {
 }
 
 /// One changed document.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct ChangedDocument {
     /// The position of its collection in [`DocumentChanges::collections`].
     pub collection: u16,
@@ -172,7 +176,8 @@ pub struct ChangedDocument {
 }
 
 /// One changed key of the key-value store.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct ChangedKey {
     /// The namespace of the key.
     pub namespace: Option<String>,

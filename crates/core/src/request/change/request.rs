@@ -1,9 +1,9 @@
 //! `ChangeRequest`: the request that reads or waits for changes, and its subjects.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use bonsaidb_collections::{IteratorExt, sort};
+use serde::Serialize;
 
 use crate::auth::builtin::{DatabaseAction, DocumentAction, TransactionAction};
 use crate::expr::syntax::{Filter, Joined, Relation, limits};
@@ -14,7 +14,8 @@ use crate::value::names::CollectionName;
 /// A request for the *position* of a subject: a number that differs after each change of it.
 ///
 /// It is answered as soon as the position is not `after`, or when `wait` is over.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct ChangeRequest {
     /// The data of interest.
     pub subject: Subject,
@@ -28,7 +29,8 @@ pub struct ChangeRequest {
 ///
 /// The position of the first two is a transaction id. That of the others is an opaque *version*, which may also differ without
 /// a change, as after a restart, or after a minute without a request.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum Subject {
     /// The whole database. Its position is the id of the newest transaction, or 0 if there has been none.
     Database,
@@ -51,7 +53,8 @@ pub enum Subject {
 }
 
 /// The documents of a collection that match a filter.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct Matching {
     /// The collection.
     pub collection: CollectionName,
@@ -64,8 +67,13 @@ pub struct Matching {
 impl Matching {
     /// Returns all documents of each collection that is joined, for the same owner.
     pub fn targets<'a>(&'a self, relations: &'a [Relation]) -> impl Iterator<Item = Self> + 'a {
-        let names = relations.iter().map(|relation| &relation.collection);
-        names.collect::<BTreeSet<_>>().into_iter().map(|name| Self {
+        let mut names = relations
+            .iter()
+            .map(|relation| &relation.collection)
+            .collect_vec();
+        sort(&mut names);
+        names.dedup();
+        names.into_iter().map(|name| Self {
             collection: name.clone(),
             filter: Filter::TRUE,
             owner: self.owner,
@@ -125,7 +133,7 @@ impl Subject {
                     .iter()
                     .filter(|one| !one.has_joins())
                     .cloned()
-                    .collect(),
+                    .collect_vec(),
             );
         }
         let mut subject = Self::Documents(Matching {

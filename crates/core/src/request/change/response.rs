@@ -1,13 +1,14 @@
 //! `Change`: the answer to a reader of changes, and the errors of a feed that cannot continue.
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::Error;
 use crate::request::change::{Changes, Executed};
 use crate::value::names::CollectionName;
 
 /// The change of a [`Subject`](super::Subject) since the position of a request.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct Change {
     /// The position for the next request.
     pub position: u64,
@@ -18,7 +19,8 @@ pub struct Change {
 }
 
 /// The reason why the transaction log does not continue from an id. [`ChangesError`] describes each.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum Discontinuity {
     /// The next transactions are trimmed. This is the oldest retained id.
     Trimmed(u64),

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::request::keyvalue::{Numeric, Value};
 use crate::value::key::timestamp::Timestamp;
 use crate::{Error, Result};
 
 /// One atomic operation on one key.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct KeyOperation {
     /// The namespace of the key. The empty one is the same as none.
     pub namespace: Option<String>,
@@ -20,7 +21,8 @@ pub struct KeyOperation {
 }
 
 /// A command on one key.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum Command {
     /// Sets the value.
     Set(SetCommand),
@@ -51,7 +53,8 @@ pub enum Command {
 }
 
 /// The arguments of [`Command::Set`].
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct SetCommand {
     /// The value.
     pub value: Value,
@@ -88,7 +91,8 @@ impl SetCommand {
 }
 
 /// A condition for setting a key.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum KeyCheck {
     /// Only if the key has a value.
     OnlyIfPresent,
@@ -97,7 +101,8 @@ pub enum KeyCheck {
 }
 
 /// The result of a key-value operation.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum Output {
     /// The effect on the key.
     Status(KeyStatus),
@@ -106,7 +111,8 @@ pub enum Output {
 }
 
 /// The effect of an operation on its key.
-#[derive(Copy, Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
+#[derive(Copy, Clone, Debug, Eq, PartialEq, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum KeyStatus {
     /// The key was created.
     Inserted,

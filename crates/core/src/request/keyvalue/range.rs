@@ -1,9 +1,10 @@
 //! The request that lists the keys of the key-value store by prefix.
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 /// The parameters of a key listing.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct KeyRange {
     /// The namespace of the keys.
     pub namespace: Option<String>,

@@ -7,6 +7,8 @@ use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
+
 use super::{DamagedDocument, FlatDocuments, Page, Position, Selection, Token};
 use crate::Result;
 use crate::request::query::include::Included;
@@ -165,7 +167,7 @@ impl<T> Items<T> {
                 .map(|search| search.hits.into_iter())
                 .unwrap_or_default(),
             flat: page.flat,
-            included: page.included.into_iter().map(Into::into).collect(),
+            included: page.included.into_iter().map(Into::into).collect_vec(),
             damaged: page.damaged.into(),
             consumed: 0,
         };

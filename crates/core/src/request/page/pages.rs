@@ -1,14 +1,14 @@
 //! The interface between streaming queries and the database that executes them: the description of a scan, one batch
 //! (*page*) of its results, and the cursor trait that yields the batches.
 
-use std::collections::BTreeMap;
 use std::mem;
 
 use arc_bytes::serde::Bytes;
 #[cfg(feature = "async")]
 use async_trait::async_trait;
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use super::{Binding, SnapshotId};
 use crate::request::query::include::Included;
@@ -21,7 +21,8 @@ use crate::value::names::CollectionName;
 use crate::{Error, Result};
 
 /// The target of a paged read.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum Selection {
     /// Mappings of a view.
     Mappings {
@@ -100,7 +101,8 @@ impl Selection {
 }
 
 /// A batch of the selected documents or mappings.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct Page {
     /// The mappings, if a view was queried.
     pub mappings: Vec<Serialized>,
@@ -130,7 +132,8 @@ pub struct Page {
 }
 
 /// A document that was selected, and cannot be read because the file is damaged.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct DamagedDocument {
     /// Its id.
     pub id: DocumentId,
@@ -174,7 +177,7 @@ impl Page {
                 .documents
                 .into_iter()
                 .map(|document| (document.header.id.clone(), document));
-            whole.documents = by_id.collect::<BTreeMap<_, _>>().into_values().collect();
+            whole.documents = by_id.collect_map().into_values().collect_vec();
         }
         whole
     }
@@ -199,7 +202,10 @@ impl Page {
 
     /// Returns the headers of the documents.
     pub fn into_headers(self) -> Vec<Header> {
-        self.documents.into_iter().map(|one| one.header).collect()
+        self.documents
+            .into_iter()
+            .map(|one| one.header)
+            .collect_vec()
     }
 }
 
@@ -207,7 +213,7 @@ impl From<MappedSerializedDocuments> for Page {
     fn from(found: MappedSerializedDocuments) -> Self {
         Self {
             mappings: found.mappings,
-            documents: found.documents.into_values().collect(),
+            documents: found.documents.into_values().collect_vec(),
             ..Self::default()
         }
     }

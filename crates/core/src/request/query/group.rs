@@ -1,6 +1,7 @@
 //! The results of an aggregation: groups with partial aggregates, which can be merged across ranges and shards.
 
 use arc_bytes::serde::Bytes;
+use bonsaidb_collections::IteratorExt;
 use serde::{Deserialize, Serialize};
 
 use super::Aggregate;
@@ -31,7 +32,7 @@ impl Group {
         Ok(Self {
             key: key.into(),
             values: to_vec(values)?.into(),
-            results: aggregates.map(Partial::empty).collect(),
+            results: aggregates.map(Partial::empty).collect_vec(),
         })
     }
 

@@ -1,6 +1,7 @@
 //! The untyped form of `include` (eager loading): the documents that are related to the rows of a page.
 
-use serde::{Deserialize, Serialize};
+use bonsaidb_collections::IteratorExt;
+use serde::Serialize;
 
 use crate::catalog::Schematic;
 use crate::expr::evaluate::{Column, Evaluator, element_keys};
@@ -15,7 +16,8 @@ use crate::{Error, Result};
 const INCLUDES_MAX: usize = 8;
 
 /// Documents that a query reads with each of its rows.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum Include {
     /// Those of this collection that a field names: an id, an option of one, or a list of them.
     Targets(
@@ -30,7 +32,8 @@ pub enum Include {
 }
 
 /// The documents of one [`Include`] for the rows of one page.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct Included {
     /// For each row, the positions of its documents.
     pub rows: Vec<Vec<usize>>,
@@ -104,7 +107,7 @@ impl Include {
                 below(parent, Segment::Id)
             }
         };
-        all.iter().map(bind).collect()
+        all.iter().map(bind).try_collect_vec()
     }
 
     /// Iterates over the ids in the key of such a column.

@@ -4,7 +4,8 @@ use std::borrow::Borrow;
 use std::ops::Deref;
 
 use arc_bytes::serde::Bytes;
-use serde::{Deserialize, Serialize};
+use bonsaidb_collections::IteratorExt;
+use serde::Serialize;
 
 use crate::value::key::range::{Bound, MaybeOwned, Range, RangeRef};
 use crate::value::key::{ByteRange, ByteSource, CompositeKeyError, Key, KeyEncoding, KeyLayout};
@@ -24,7 +25,8 @@ pub enum QueryKey<'k, KOwned, KBorrowed: ?Sized = KOwned> {
 }
 
 /// A [`QueryKey`] with its keys encoded.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum SerializedQueryKey {
     /// Entries with this key.
     Matches(Bytes),
@@ -66,7 +68,7 @@ where
             Self::Multiple(keys) => keys
                 .iter()
                 .map(|key| encode(&**key))
-                .collect::<Result<_, _>>()
+                .try_collect_vec()
                 .map(SerializedQueryKey::Multiple),
             Self::Encoded(range) => range.clone().map(SerializedQueryKey::Range),
         }
@@ -142,7 +144,7 @@ impl SerializedQueryKey {
             Self::Multiple(keys) => keys
                 .iter()
                 .map(decode)
-                .collect::<Result<_, _>>()
+                .try_collect_vec()
                 .map(QueryKey::Multiple),
         }
     }

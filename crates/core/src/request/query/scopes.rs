@@ -3,6 +3,8 @@
 use std::any::Any;
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::expr::syntax::{Filter, Literal, Path, Test};
 use crate::value::names::CollectionName;
 
@@ -86,14 +88,16 @@ impl Scopes {
     pub fn filters(&self) -> impl Iterator<Item = Filter> {
         self.branches
             .iter()
-            .map(|branch| Filter::And(branch.iter().map(FieldKeys::filter).collect()))
+            .map(|branch| Filter::And(branch.iter().map(FieldKeys::filter).collect_vec()))
     }
 
     /// Returns the condition that a document is visible.
     #[inline]
     pub fn filter(&self) -> Filter {
-        self.only()
-            .map_or_else(|| Filter::Or(self.filters().collect()), FieldKeys::filter)
+        self.only().map_or_else(
+            || Filter::Or(self.filters().collect_vec()),
+            FieldKeys::filter,
+        )
     }
 
     /// Returns the keys of all tests.
@@ -137,6 +141,6 @@ impl FieldKeys {
     #[inline]
     pub fn filter(&self) -> Filter {
         let keys = self.keys.iter().map(|key| Literal::Key(key.clone().into()));
-        Filter::Field(self.path.clone(), Test::In(keys.collect()))
+        Filter::Field(self.path.clone(), Test::In(keys.collect_vec()))
     }
 }

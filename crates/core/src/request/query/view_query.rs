@@ -1,7 +1,7 @@
 //! `ViewQuery`: the serializable form of a view query with all its options.
 
 use arc_bytes::serde::Bytes;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::request::page::{Binding, Position, Token};
 use crate::request::query::{AccessPolicy, SerializedQueryKey, Sort};
@@ -9,7 +9,8 @@ use crate::value::names::ViewName;
 use crate::{Error, Result};
 
 /// The mappings that an operation reads or reduces, or whose documents it deletes.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct ViewQuery {
     /// The view.
     pub view: ViewName,
@@ -34,7 +35,8 @@ pub struct ViewQuery {
 }
 
 /// The mappings that a reduction combines into one value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum GroupLevel {
     /// All of them. There is exactly one group, with an empty key.
     None,

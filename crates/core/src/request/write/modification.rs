@@ -2,7 +2,8 @@
 
 use std::slice;
 
-use serde::{Deserialize, Serialize};
+use bonsaidb_collections::IteratorExt;
+use serde::Serialize;
 
 use super::{Command, Operation};
 use crate::expr::syntax::{Filter, JoinVisitor, Joined, Literal, Segment, Test, Update};
@@ -13,7 +14,8 @@ use crate::value::names::CollectionName;
 /// A deletion or field update of the documents that a [`Target`] selects at the moment of the commit.
 ///
 /// It sees the earlier operations of its transaction, and never conflicts with another writer.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 #[non_exhaustive]
 pub struct Modification {
     /// The documents.
@@ -25,7 +27,8 @@ pub struct Modification {
 }
 
 /// The documents of a [`Modification`].
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum Target {
     /// One document, which must exist.
     Id(DocumentId),
@@ -36,7 +39,8 @@ pub enum Target {
 }
 
 /// The change that a [`Modification`] makes to each document.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub enum Mutation {
     /// Deletes it.
     Delete,
@@ -45,7 +49,8 @@ pub enum Mutation {
 }
 
 /// The result of a [`Modification`].
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct Modified {
     /// The number of selected documents, including those that an update left as they were.
     pub count: u64,
@@ -94,7 +99,7 @@ impl Target {
         };
         let ids = self.ids().iter().map(|id| Literal::Key(id.to_vec().into()));
         Query::new(collection.clone())
-            .and(Filter::Field(vec![Segment::Id], Test::In(ids.collect())) & filter)
+            .and(Filter::Field(vec![Segment::Id], Test::In(ids.collect_vec())) & filter)
     }
 
     /// Returns the ids that it lists. A query lists none.

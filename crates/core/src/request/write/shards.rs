@@ -1,6 +1,6 @@
 //! Hash partitioning of documents into shards, and splitting a transaction by shard.
 
-use std::collections::BTreeMap;
+use bonsaidb_collections::{IteratorExt, LiteMap};
 
 use super::{Command, Operation, Target, Transaction};
 use crate::value::document::DocumentId;
@@ -67,13 +67,13 @@ impl Transaction {
     pub fn split_by_shard(self, shards: u16) -> Vec<Self> {
         let shard = |operation: &Operation| Some(operation.document_id()?.shard(shards));
         let last = self.operations.iter().filter_map(shard).max();
-        let mut parts = BTreeMap::<_, Self>::new();
+        let mut parts = LiteMap::<_, Self>::new();
         for operation in self.operations {
             parts
                 .entry(shard(&operation).or(last))
                 .or_default()
                 .push(operation);
         }
-        parts.into_values().collect()
+        parts.into_iter().map(|(_, part)| part).collect_vec()
     }
 }

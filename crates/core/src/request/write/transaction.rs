@@ -1,7 +1,7 @@
 //! `Transaction`: an atomic batch of document operations.
 
 use arc_bytes::serde::Bytes;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::request::write::Operation;
 use crate::value::document::{DocumentId, Header};
@@ -16,7 +16,7 @@ use crate::value::names::CollectionName;
 /// use bonsaidb_core::transaction::Transaction;
 /// use bonsaidb_local::Database;
 /// use bonsaidb_local::config::{Builder, StorageConfiguration};
-/// use serde::{Deserialize, Serialize};
+/// use serde::{Serialize};
 ///
 /// #[derive(Debug, Serialize, Deserialize, Collection)]
 /// #[collection(name = "accounts")]
@@ -42,7 +42,8 @@ use crate::value::names::CollectionName;
 /// # Ok(())
 /// # }
 /// ```
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 #[must_use]
 pub struct Transaction {
     /// The operations, in the order of their execution.

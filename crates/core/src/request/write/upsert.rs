@@ -1,7 +1,8 @@
 //! `UpsertCommand`: an insert that replaces or returns the document which has its id or its unique key.
 
 use arc_bytes::serde::Bytes;
-use serde::{Deserialize, Serialize};
+use bonsaidb_collections::IteratorExt;
+use serde::Serialize;
 
 use super::{Command, Operation, OperationResult, Target};
 use crate::catalog::index::{Entries, IndexColumn, IndexDefinition};
@@ -14,7 +15,8 @@ use crate::value::names::CollectionName;
 use crate::{Error, Result};
 
 /// An upsert, or a get-or-insert. It sees the earlier operations of its transaction, and never conflicts with another writer.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct UpsertCommand {
     /// The id of the document. With `by`, it is the natural id, or `None` if a new document gets the next free one.
     pub id: Option<DocumentId>,
@@ -28,7 +30,8 @@ pub struct UpsertCommand {
 }
 
 /// The result of an [`UpsertCommand`].
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 pub struct UpsertResult {
     /// The header of the document.
     pub header: Header,
@@ -73,15 +76,15 @@ impl UpsertCommand {
         // The paths may have another spelling.
         let evaluator = schematic.evaluator(collection)?;
         let columns = self.by.iter().map(|path| evaluator.column(path));
-        let columns = columns.collect::<Result<Vec<_>>>()?;
-        let paths: Vec<_> = columns.iter().map(|one| one.path().to_vec()).collect();
+        let columns = columns.try_collect_vec()?;
+        let paths = columns.iter().map(|one| one.path().to_vec()).collect_vec();
         unique_index(schematic, collection, &paths).ok_or_else(|| {
             if matches!(&paths[..], [only] if Some(only) == evaluator.natural_id().as_ref()) {
                 return Error::invalid_request(format!(
                     "the field in `by` is the id of `{collection}`: use `by_id`"
                 ));
             }
-            let fields = columns.iter().map(declaration).collect::<Vec<_>>();
+            let fields = columns.iter().map(declaration).collect_vec();
             Error::invalid_request(format!(
                 "`{collection}` has no unique index on the fields in `by`: add \
                  `#[index({}, unique)]` to its type",

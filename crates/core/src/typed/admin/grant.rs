@@ -1,5 +1,6 @@
 //! The permissions that groups grant, and their provenance: the statements, groups and roles behind a user's permission.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 
 use crate::Result;
@@ -67,7 +68,7 @@ pub fn permissions_of(
     inherited: &Permissions,
 ) -> Permissions {
     let granted = groups.iter().flat_map(|group| &group.contents.statements);
-    let mut statements = granted.cloned().collect::<Vec<_>>();
+    let mut statements = granted.cloned().collect_vec();
     statements.append(&mut inherited.clone().into());
     #[cfg(feature = "access")]
     crate::typed::access::remove_bypassed(&mut statements);

@@ -1,5 +1,6 @@
 //! The admin collection of permission groups, whose members are users and roles.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
@@ -35,7 +36,7 @@ impl PermissionGroup {
 
     /// Replaces the statements.
     pub fn with_group_ids<I: IntoIterator<Item = Statement>>(mut self, statements: I) -> Self {
-        self.statements = statements.into_iter().collect();
+        self.statements = statements.into_iter().collect_vec();
         self
     }
 }

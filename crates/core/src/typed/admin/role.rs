@@ -1,5 +1,6 @@
 //! The admin collection of roles: named sets of permission groups.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
@@ -35,7 +36,7 @@ impl Role {
 
     /// Replaces the groups.
     pub fn with_group_ids<I: IntoIterator<Item = u64>>(mut self, ids: I) -> Self {
-        self.groups = ids.into_iter().collect();
+        self.groups = ids.into_iter().collect_vec();
         self
     }
 }

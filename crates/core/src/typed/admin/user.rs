@@ -1,5 +1,6 @@
 //! The admin collection of user accounts.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
@@ -83,7 +84,7 @@ impl User {
             .into_iter()
             .flat_map(|role| role.contents.groups)
             .chain(self.groups.iter().copied())
-            .collect();
+            .collect_vec();
         group::merged_permissions_async(groups, admin, inherit_permissions).await
     }
 }

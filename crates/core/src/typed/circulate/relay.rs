@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use arc_bytes::OwnedBytes;
+use bonsaidb_collections::IteratorExt;
 use serde::Serialize;
 
 use super::message::{SerializationError, payload_bytes, topic_bytes};
@@ -133,7 +134,7 @@ impl Relay {
         payload: &Payload,
     ) -> Result<(), SerializationError> {
         let topics = topics.into_iter().map(topic_bytes);
-        let topics = topics.collect::<Result<Vec<_>, _>>()?;
+        let topics = topics.try_collect_vec()?;
         self.publish_raw_to_all(topics, payload_bytes(payload)?);
         Ok(())
     }
@@ -200,7 +201,7 @@ impl Relay {
         let topics = {
             let subscribers = self.read();
             let connected = subscribers.connected.get(&id);
-            connected.map_or_else(Vec::new, |(_, topics)| topics.iter().cloned().collect())
+            connected.map_or_else(Vec::new, |(_, topics)| topics.iter().cloned().collect_vec())
         };
         for topic in topics {
             if !keep(&topic) {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use arc_bytes::serde::Bytes;
 #[cfg(feature = "async")]
 use async_trait::async_trait;
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 
 use crate::catalog::other_types::typed_name;
@@ -369,7 +370,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         let ids = ids
             .into_iter()
             .map(DocumentId::new::<C::PrimaryKey, PrimaryKey>)
-            .collect::<Result<Vec<_>, _>>()?;
+            .try_collect_vec()?;
         self.get_multiple_from_collection(&ids, &typed_name::<C>())
             .await
     }
@@ -561,7 +562,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
             .await?
             .iter()
             .map(MappedSerializedValue::deserialized::<V>)
-            .collect()
+            .try_collect_vec()
     }
 
     /// Deletes the documents of the mappings of `V` that match `key`, in one transaction, and

@@ -3,6 +3,7 @@
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 
 use crate::request::Request;
@@ -68,7 +69,7 @@ async fn list_async<C: AsyncLowLevelConnection + ?Sized>(
             header,
             contents: Vec::new().into(),
         };
-        found.await?.into_iter().map(without_contents).collect()
+        found.await?.into_iter().map(without_contents).collect_vec()
     } else {
         let found = connection.list_from_collection(ids, order, limit, &query.collection);
         found.await?

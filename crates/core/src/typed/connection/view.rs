@@ -5,6 +5,7 @@ mod streams;
 
 use std::borrow::Borrow;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 
 use crate::request::query::GroupLevel;
@@ -117,7 +118,7 @@ where
         V::Key: Borrow<K> + PartialEq<K>,
     {
         self.filtered(QueryKey::Multiple(
-            keys.into_iter().map(MaybeOwned::Borrowed).collect(),
+            keys.into_iter().map(MaybeOwned::Borrowed).collect_vec(),
         ))
     }
 
@@ -280,7 +281,7 @@ where
             .documents
             .iter()
             .map(|(id, document)| (id, Some(document)))
-            .collect::<Vec<_>>();
+            .collect_vec();
         let mut documents = Vec::with_capacity(unused.len());
         for mapping in &found.mappings {
             if let Ok(index) = unused.binary_search_by_key(&&mapping.source.id, |(id, _)| id)
@@ -342,7 +343,7 @@ where
         groups
             .iter()
             .map(MappedSerializedValue::deserialized::<V>)
-            .collect()
+            .try_collect_vec()
     }
 
     /// Like [`reduce_grouped`](Self::reduce_grouped), with one group for all keys that have the same first fields.
@@ -363,7 +364,7 @@ where
             let first = First::from_ord_bytes(first).map_err(Error::key_serialization)?;
             Ok(MappedValue::new(first, decoded_value::<V>(&group.value)?))
         };
-        groups.iter().map(decode).collect()
+        groups.iter().map(decode).try_collect_vec()
     }
 
     /// Deletes the documents of the mappings that [`query`](Self::query) would return, in one transaction, and returns how many.

@@ -1,6 +1,7 @@
 //! The traits `Document` and `OwnedDocuments`: typed access to serialized documents.
 
 use arc_bytes::serde::CowBytes;
+use bonsaidb_collections::IteratorExt;
 
 use crate::Result;
 use crate::typed::document::{
@@ -168,6 +169,8 @@ pub trait OwnedDocuments {
 
 impl OwnedDocuments for [OwnedDocument] {
     fn collection_documents<C: SerializedCollection>(&self) -> Result<Vec<CollectionDocument<C>>> {
-        self.iter().map(CollectionDocument::try_from).collect()
+        self.iter()
+            .map(CollectionDocument::try_from)
+            .try_collect_vec()
     }
 }

@@ -2,6 +2,7 @@
 
 use std::marker::PhantomData;
 
+use bonsaidb_collections::IteratorExt;
 use serde::de::DeserializeOwned;
 
 use super::Field;
@@ -115,7 +116,7 @@ impl<C> Orders<C> for SortKey<C> {
 
 impl<C, O: Orders<C>> Orders<C> for Vec<O> {
     fn into_orders(self) -> Vec<Order> {
-        self.into_iter().flat_map(O::into_orders).collect()
+        self.into_iter().flat_map(O::into_orders).collect_vec()
     }
 }
 

@@ -4,6 +4,8 @@ use std::fmt::{self, Debug, Display};
 use std::marker::PhantomData;
 use std::ops::{BitAnd, BitAndAssign, BitOr, BitOrAssign, Bound, Not, RangeBounds};
 
+use bonsaidb_collections::IteratorExt;
+
 use super::paths::origin;
 use super::{Constant, Contains, Elements, Field, Indexed, Map, Operand, Prefix, Text};
 use crate::expr::syntax::{Comparison, Filter, Literal, Path, Segment, Test};
@@ -185,7 +187,10 @@ impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
     /// Tests whether the value is one of these, in O(log n) for each document.
     pub fn is_in(&self, values: impl IntoIterator<Item = impl Constant<T>>) -> Condition<C> {
         self.test(Test::In(
-            values.into_iter().map(|value| value.to_literal()).collect(),
+            values
+                .into_iter()
+                .map(|value| value.to_literal())
+                .collect_vec(),
         ))
     }
 

@@ -4,11 +4,12 @@
 //! kept for the life of the process, so paths are `Copy`. Paths with a run-time index or key own their segments instead.
 
 use std::any::{Any, TypeId};
-use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
 use std::marker::PhantomData;
 use std::ops::Deref;
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
+
+use bonsaidb_collections::LiteMap;
 
 use super::Condition;
 use crate::catalog::Collection;
@@ -227,7 +228,7 @@ pub(super) fn origin<C: 'static, T: 'static>() -> Field<C, T> {
 
 /// Returns the one value for a type, which is built from a new empty path.
 fn singleton(id: TypeId, build: fn(Static) -> Boxed) -> &'static dyn Any {
-    static ALL: RwLock<BTreeMap<TypeId, &(dyn Any + Send + Sync)>> = RwLock::new(BTreeMap::new());
+    static ALL: RwLock<LiteMap<TypeId, &(dyn Any + Send + Sync)>> = RwLock::new(LiteMap::new());
     if let Some(known) = ALL.read().unwrap_or_else(PoisonError::into_inner).get(&id) {
         return *known;
     }

@@ -2,6 +2,7 @@
 
 use std::marker::PhantomData;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
@@ -214,7 +215,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
         page.documents
             .into_iter()
             .map(|document| document.header.try_into())
-            .collect()
+            .try_collect_vec()
     }
 
     /// Chooses a field, or a tuple of fields, to return instead of whole documents.

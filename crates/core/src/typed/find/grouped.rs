@@ -2,6 +2,7 @@
 
 use std::mem;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 use serde::de::DeserializeOwned;
 
@@ -110,7 +111,7 @@ impl<Cn: AsyncLowLevelConnection, C: 'static, K> AsyncGrouped<'_, Cn, C, K> {
         groups
             .into_iter()
             .map(|group| (self.decode)(&values(&group.values)?))
-            .collect()
+            .try_collect_vec()
     }
 
     /// Returns the number of documents in each group.

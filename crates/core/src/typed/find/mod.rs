@@ -69,7 +69,7 @@
 //! | needs a referrer with a condition that few meet | those referrers |
 //! | is ordered by a target's field, and has a limit | the distinct references, sorted by their targets. Not under access rules |
 //!
-//! Few means at most 4,096. Lookups have a scan budget of their own, as large as that of the query. Those of an update by id
+//! Few means up to about 30,000. Lookups have a scan budget of their own, as large as that of the query. Those of an update by id
 //! have only the limit on the work of a transaction.
 //!
 //! Under access rules, referrers use an index such as `#[index(team, bug)]`, with the scope first. In a transaction it must be

@@ -1,5 +1,6 @@
 //! Atomic deletions and field updates, by filter and by id, and the start of upserts.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
@@ -217,7 +218,7 @@ pub(super) fn decode<C: SerializedCollection>(
         .documents
         .iter()
         .map(CollectionDocument::try_from)
-        .collect()
+        .try_collect_vec()
 }
 
 fn unexpected_result() -> Error {

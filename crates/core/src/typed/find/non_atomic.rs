@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::mem;
 
+use bonsaidb_collections::sort_by_key;
 use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
@@ -335,7 +336,7 @@ impl Progress {
     fn finish(self) -> Modified {
         let (mut modified, candidates) = (self.modified, self.candidates);
         let rank = |one: &OwnedDocument| candidates.get(&one.header.id).map(|found| found.rank);
-        modified.documents.sort_by_key(rank);
+        sort_by_key(&mut modified.documents, rank);
         modified
     }
 }

@@ -1,5 +1,6 @@
 //! The rows of a query by filter: all of them, the first, a page or a stream.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 
 use super::connection_ref::ConnectionRef;
@@ -165,7 +166,7 @@ pub(crate) async fn read_async(
 
 fn decode_all<T>(page: Page, decode: Decode<T>, skips_unreadable: bool) -> Result<Vec<T>> {
     let mut rows = Vec::with_capacity(page.documents.len());
-    let mut included: Vec<_> = page.included.into_iter().map(Into::into).collect();
+    let mut included = page.included.into_iter().map(Into::into).collect_vec();
     for (position, document) in page.documents.iter().enumerate() {
         match decode(document, &mut included, position) {
             Err(_) if skips_unreadable => {}

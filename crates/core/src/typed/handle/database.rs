@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
@@ -353,7 +354,7 @@ impl<S: AsyncPubSubHandle> AsyncPubSub for S {
         topics: impl IntoIterator<Item = Vec<u8>> + Send,
         payload: Vec<u8>,
     ) -> Result<()> {
-        let request = Request::Publish(topics.into_iter().collect(), payload.into());
+        let request = Request::Publish(topics.into_iter().collect_vec(), payload.into());
         self.call(request).await?.try_into()
     }
 }

@@ -2,6 +2,7 @@
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 use serde::Serialize;
 
@@ -184,7 +185,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
         let transaction = keys.into_iter().fold(transaction, KeyTransaction::get);
         let outputs = self.execute_key_transaction(transaction).await?;
         let outputs = outputs.into_iter().flatten();
-        outputs.map(Output::value).collect()
+        outputs.map(Output::value).try_collect_vec()
     }
 
     /// Lists the keys that begin with `prefix`, in order.

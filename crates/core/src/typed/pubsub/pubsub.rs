@@ -2,6 +2,7 @@
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 use serde::Serialize;
 
@@ -83,7 +84,7 @@ pub trait AsyncPubSub: Send + Sync {
         payload: &Payload,
     ) -> Result<()> {
         let topics = topics.into_iter().map(to_identifier);
-        let topics = topics.collect::<Result<Vec<_>, _>>()?;
+        let topics = topics.try_collect_vec()?;
         self.publish_bytes_to_all(topics, to_vec(payload)?).await
     }
 

@@ -1,8 +1,7 @@
 //! The bulk insert into a sharded database: one transaction for each shard. The split is deterministic, so a retry under one
 //! idempotency token sends the same transaction to each shard.
 
-use std::collections::BTreeMap;
-
+use bonsaidb_collections::LiteMap;
 use bonsaidb_macros::twin;
 
 use crate::Result;
@@ -28,7 +27,7 @@ pub(super) async fn apply_async(
         .iter()
         .filter_map(|insert| Some(insert.document_id()?.shard(shards)))
         .max();
-    let (mut parts, mut pushes) = (BTreeMap::<_, (Vec<_>, Transaction)>::new(), 0..count);
+    let (mut parts, mut pushes) = (LiteMap::<_, (Vec<_>, Transaction)>::new(), 0..count);
     for (insert, result) in inserts.into_iter().zip(results) {
         let shard = match insert.document_id() {
             Some(id) => Some(id.shard(shards)),

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::marker::PhantomData;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 
 use crate::catalog::other_types::typed_name;
@@ -145,7 +146,7 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
     /// Converts the documents that the database has left, because it has no functions of a type without the derive.
     async fn convert_rest(&self, batch: &mut MigratedBatch) -> Result<()> {
         let left = (batch.errors).extract_if(.., |one| matches!(one.1, Error::Unsupported(_)));
-        let ids: Vec<_> = left.map(|(id, _)| id).collect();
+        let ids = left.map(|(id, _)| id).collect_vec();
         if ids.is_empty() {
             return Ok(());
         }

@@ -4,6 +4,7 @@ use std::borrow::Borrow;
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -317,7 +318,7 @@ pub trait SerializedCollection: Collection {
         let pushes = contents
             .iter()
             .map(Operation::push_serialized::<Self>)
-            .collect();
+            .try_collect_vec();
         let applied = match pushes {
             Ok(pushes) => bulk_insert::apply_async(connection, pushes, &mut results).await,
             Err(error) => Err(error),
@@ -328,11 +329,11 @@ pub trait SerializedCollection: Collection {
                 .zip(results)
                 .filter(|(_, result)| result.is_none());
             return Err(InsertError {
-                contents: rest.map(|(contents, _)| contents).collect(),
+                contents: rest.map(|(contents, _)| contents).collect_vec(),
                 error,
             });
         }
-        let results = results.into_iter().flatten().collect();
+        let results = results.into_iter().flatten().collect_vec();
         pushed_documents_async(results, contents, connection)
             .await
             .map_err(|error| InsertError {

@@ -1,6 +1,7 @@
 //! The reads of a transaction. Documents come from its workspace, or join it. Queries go to the database, with the writes that they
 //! must see.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
@@ -33,12 +34,12 @@ impl AsyncTx<'_> {
         if self.mode == Mode::ReadOnly && !ids.is_empty() {
             // Without a cache, a report takes no memory for what it has read.
             let found = self.fetch(keys.collect()).await?;
-            return Ok(found.into_vec().into_iter().flatten().collect());
+            return Ok(found.into_vec().into_iter().flatten().collect_vec());
         }
-        self.load(keys.collect()).await?;
+        self.load(keys.collect_vec()).await?;
         let workspace = self.state.workspace();
         let visible = |id| workspace.visible(self.schematic(), collection, id).cloned();
-        Ok(ids.iter().filter_map(visible).collect())
+        Ok(ids.iter().filter_map(visible).collect_vec())
     }
 
     /// Returns a document for `get_mut`.
@@ -161,7 +162,7 @@ impl AsyncTx<'_> {
         let joined_writes = joined
             .iter()
             .map(|one| (one.collection.clone(), unsent(&one.collection)))
-            .collect();
+            .collect_vec();
         let are_whole = matches!(&output, Output::Rows(projection) if projection.is_whole());
         let read = QueryRead {
             query,

@@ -9,6 +9,7 @@
 use std::cell::Cell;
 use std::collections::{BTreeSet, VecDeque};
 
+use bonsaidb_collections::IteratorExt;
 use foldhash::HashMap;
 
 use crate::catalog::reference_field::OnDelete;
@@ -223,7 +224,7 @@ impl Workspace {
         let fetched = (self.documents.iter()).filter(|one| is_remote && one.was_fetched);
         let fetched = fetched.map(|one| (self.parts[one.part].name.clone(), one.id.clone()));
         Self {
-            prefetch: fetched.take(PREFETCHED_MAX).collect(),
+            prefetch: fetched.take(PREFETCHED_MAX).collect_vec(),
             failed,
             ..Self::default()
         }
@@ -238,7 +239,7 @@ impl Workspace {
         let before = self.cached(name, &with_last(last.checked_sub(1)?)?)?;
         let ids = (last..=u8::MAX).take(READ_AHEAD).filter_map(with_last);
         (before.stored.is_none() && before.written_at > 0)
-            .then(|| ids.map(|id| (name.clone(), id)).collect())
+            .then(|| ids.map(|id| (name.clone(), id)).collect_vec())
     }
 
     fn position(&mut self, name: &CollectionName) -> usize {
@@ -447,7 +448,7 @@ impl Workspace {
                 is_stored: cached.stored.is_some(),
             }
         };
-        self.parts[part].unsent.iter().map(write).collect()
+        self.parts[part].unsent.iter().map(write).collect_vec()
     }
 
     /// Records that a query has brought those writes.

@@ -1,5 +1,6 @@
 //! The writes of a transaction. Each operation is checked against the workspace as the database would check it, and is buffered there.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
@@ -44,7 +45,7 @@ impl AsyncTx<'_> {
             if loaded == 0 && !is_simple {
                 let key =
                     |one: &Operation| Some((one.collection.clone(), one.document_id()?.clone()));
-                let keys = ahead.clone().filter_map(key).collect::<Vec<_>>();
+                let keys = ahead.clone().filter_map(key).collect_vec();
                 self.load(keys).await?;
                 loaded = ahead.len();
             }
@@ -238,9 +239,12 @@ impl AsyncTx<'_> {
         if let Mutation::Update(update) = &modification.mutation
             && update.has_joins()
         {
-            let ids = documents.iter().map(|one| one.header.id.clone()).collect();
+            let ids = documents
+                .iter()
+                .map(|one| one.header.id.clone())
+                .collect_vec();
             let query = Target::Ids(ids, Filter::TRUE).to_query(collection);
-            let fields = Projection::Fields(update.inputs().cloned().collect());
+            let fields = Projection::Fields(update.inputs().cloned().collect_vec());
             inputs = Some(self.rows(query, fields).await?.documents);
         }
         let mut workspace = self.state.workspace();

@@ -3,14 +3,15 @@
 
 use std::borrow::Cow;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::Result;
 use crate::value::document::{BorrowedDocument, DocumentId};
 use crate::value::key::Key;
 
 /// A document named by its name, its encoded id or its primary key.
-#[derive(Clone, Eq, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Eq, PartialEq, Debug, Serialize)]
+#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
 #[must_use]
 pub enum NamedReference<'a, Id> {
     /// By name.

@@ -10,6 +10,9 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
 pub(crate) use self::stored::ignored_paths;
+
+use bonsaidb_collections::IteratorExt;
+
 use super::serialization::Value;
 use super::unordered_hash::{of_shape, of_value};
 use crate::{Error, Result};
@@ -164,7 +167,7 @@ impl<T> Suspects<T> {
             }
         }
         let all = self.all.into_iter();
-        Ok(all.filter(|(_, field)| is_ignored[*field]).collect())
+        Ok(all.filter(|(_, field)| is_ignored[*field]).collect_vec())
     }
 }
 

@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 
+use bonsaidb_collections::IteratorExt;
+
 use super::{Edit, Parent, Scope, Suspects};
 use crate::Result;
 use crate::value::serialization::Value;
@@ -36,7 +38,7 @@ pub(crate) fn ignored_paths(
         .iter()
         .map(|(path, field)| (names(input, path), *field));
     let paths = paths.filter(|(names, field)| listed.insert((names.first().cloned(), *field)));
-    Ok(paths.map(|(names, _)| names).take(PATHS_MAX).collect())
+    Ok(paths.map(|(names, _)| names).take(PATHS_MAX).collect_vec())
 }
 
 fn compare(
@@ -57,7 +59,7 @@ fn compare(
         (Value::Map(input), Value::Map(written)) => {
             let written = written.iter().map(|(key, value)| (key.to_string(), value));
             let written: HashMap<_, _> = written.collect();
-            let names: Vec<_> = input.iter().map(|(key, _)| key.to_string()).collect();
+            let names = input.iter().map(|(key, _)| key.to_string()).collect_vec();
             let missing = names.iter().filter(|name| !written.contains_key(*name));
             let parent = Parent::new(
                 scope,

@@ -1,5 +1,7 @@
 //! `Mappings`: the view entries that a map function emits for one document.
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::value::mapping::Map;
 
 /// The mappings a map function returns.
@@ -29,7 +31,7 @@ impl<K, V> Mappings<K, V> {
         match self {
             Self::Simple(none @ None) => *none = Some(mapping),
             Self::Simple(first) => {
-                *self = Self::List(first.take().into_iter().chain([mapping]).collect());
+                *self = Self::List(first.take().into_iter().chain([mapping]).collect_vec());
             }
             Self::List(mappings) => mappings.push(mapping),
         }

@@ -3,6 +3,8 @@
 //!
 //! Databases store fingerprints, so these bytes must not change. Each opening computes them, so nothing is copied or serialized first.
 
+use bonsaidb_collections::{sort, sort_by_key};
+
 use super::{Absent, DocumentType, Enum, Name, Primitive, Struct, Tagging, Type};
 
 pub(super) struct CanonicalForm {
@@ -69,7 +71,7 @@ impl CanonicalForm {
         self.bytes.extend([13, one.others as u8]);
         self.number(one.fields.len());
         let mut fields = Vec::from_iter(&one.fields);
-        fields.sort_by_key(|field| &field.name);
+        sort_by_key(&mut fields, |field| &field.name);
         for field in fields {
             self.name(&field.name);
             self.set(&field.aliases);
@@ -104,7 +106,7 @@ impl CanonicalForm {
 
     fn set(&mut self, names: &[Name]) {
         let mut names = Vec::from_iter(names);
-        names.sort();
+        sort(&mut names);
         self.list(names.into_iter());
     }
 

@@ -3,6 +3,8 @@
 
 use std::collections::HashSet;
 
+use bonsaidb_collections::IteratorExt;
+
 use super::{
     Absent, Change, DEPTH_MAX, Difference, Enum, Field, Kind, Known, Node, Others, Primitive, Step,
     Struct, Tagging, Type,
@@ -233,7 +235,7 @@ impl Comparison {
         }
         let is_new =
             |field: &&Field| writer.others != Others::Hidden && !matched.contains(&&field.name);
-        let new: Vec<_> = reader.fields.iter().filter(is_new).collect();
+        let new = reader.fields.iter().filter(is_new).collect_vec();
         for written in gone.iter().filter(|_| reader.others != Others::Hidden) {
             let change = match new.iter().find(|new| may_replace(written, new)) {
                 Some(new) => Change::FieldReplaced(new.name.clone()),

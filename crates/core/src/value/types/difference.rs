@@ -1,5 +1,7 @@
 //! `Difference`: one change between the type that wrote a value and the type that reads it.
 
+use bonsaidb_collections::IteratorExt;
+
 use super::{Absent, Name};
 
 /// A change, and its place.
@@ -71,6 +73,6 @@ impl Difference {
             Step::Position(position) => Some(position.to_string()),
             Step::Element | Step::Key => None,
         });
-        names.collect::<Vec<_>>().join(".")
+        names.collect_vec().join(".")
     }
 }

@@ -12,6 +12,7 @@ mod node;
 
 use std::borrow::Cow;
 
+use bonsaidb_collections::IteratorExt;
 use serde::{Deserialize, Serialize};
 
 pub use self::bounds::InvalidType;
@@ -252,10 +253,14 @@ impl Type {
     pub(crate) fn children_mut(&mut self) -> Vec<&mut Self> {
         match self {
             Self::Known(_, one) | Self::Option(one) | Self::List(one) | Self::Set(one) => vec![one],
-            Self::Map(both) => both.iter_mut().collect(),
-            Self::Tuple(all) => all.iter_mut().collect(),
-            Self::Struct(one) => one.fields.iter_mut().map(|field| &mut field.ty).collect(),
-            Self::Enum(one) => one.variants.iter_mut().map(|one| &mut one.ty).collect(),
+            Self::Map(both) => both.iter_mut().collect_vec(),
+            Self::Tuple(all) => all.iter_mut().collect_vec(),
+            Self::Struct(one) => one
+                .fields
+                .iter_mut()
+                .map(|field| &mut field.ty)
+                .collect_vec(),
+            Self::Enum(one) => one.variants.iter_mut().map(|one| &mut one.ty).collect_vec(),
             _ => Vec::new(),
         }
     }

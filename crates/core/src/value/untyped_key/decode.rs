@@ -5,6 +5,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use bonsaidb_collections::IteratorExt;
 use ordered_varint::{Signed, Unsigned};
 
 use crate::value::key::timestamp::Timestamp;
@@ -193,7 +194,7 @@ fn composite(fields: &[KeyField], decoder: &mut CompositeKeyDecoder<'_, '_>) -> 
     Ok(if names.is_empty() || names.len() < values.len() {
         Value::List(values)
     } else {
-        Value::Map(names.into_iter().zip(values).collect())
+        Value::Map(names.into_iter().zip(values).collect_vec())
     })
 }
 

@@ -6,6 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 use std::time::Duration;
 
+use bonsaidb_collections::IteratorExt;
 use ordered_varint::Signed;
 use serde::de::DeserializeOwned;
 
@@ -162,7 +163,7 @@ impl KeyLayout {
                 Some(field) => field.layout.value(part),
                 None => Value::from(part.clone()),
             });
-            Value::List(values.collect())
+            Value::List(values.collect_vec())
         };
         match self {
             Self::Option(_) if text == NONE_TEXT => Value::None,
@@ -383,7 +384,7 @@ fn find_variant<'v>(variants: &'v [KeyVariant], name: &str) -> Result<&'v KeyVar
     let found = variants.iter().find(|variant| variant.name == name);
     found.ok_or_else(|| {
         let names = variants.iter().map(|variant| format!("`{}`", variant.name));
-        let names = names.collect::<Vec<_>>().join(", ");
+        let names = names.collect_vec().join(", ");
         invalid(format!("there is no variant `{name}`, but {names}"))
     })
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use bonsaidb_collections::IteratorExt;
 use serde::{Deserialize, Serialize};
 
 use crate::Result;
@@ -55,13 +56,13 @@ impl PortableId {
             Value::Text(text) => Self::Text(text),
             Value::Bytes(bytes) => {
                 let digits = Self::Text(hex::encode(&bytes));
-                Self::Map(BTreeMap::from([("$bytes".to_owned(), digits)]))
+                Self::Map(std::iter::once(("$bytes".to_owned(), digits)).collect_map())
             }
-            Value::List(parts) => Self::List(parts.into_iter().map(Self::from_value).collect()),
+            Value::List(parts) => Self::List(parts.into_iter().map(Self::from_value).collect_vec()),
             Value::Map(fields) => {
                 let field =
                     |(name, part): (Value, Value)| (name.to_string(), Self::from_value(part));
-                Self::Map(fields.into_iter().map(field).collect())
+                Self::Map(fields.into_iter().map(field).collect_map())
             }
         }
     }
@@ -74,10 +75,10 @@ impl PortableId {
             Self::Signed(number) => Value::from(i128::from(number)),
             Self::Float(number) => Value::Float(number),
             Self::Text(text) => Value::Text(text),
-            Self::List(parts) => Value::List(parts.into_iter().map(Self::into_value).collect()),
+            Self::List(parts) => Value::List(parts.into_iter().map(Self::into_value).collect_vec()),
             Self::Map(fields) => {
                 let field = |(name, part): (String, Self)| (Value::Text(name), part.into_value());
-                Value::Map(fields.into_iter().map(field).collect())
+                Value::Map(fields.into_iter().map(field).collect_vec())
             }
         }
     }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::catalog::CollectionDefinition;
 use bonsaidb_core::internal::value::types::{
     self, Absent, Change, Difference, DocumentType, Others, Step, Struct, Type,
@@ -382,7 +383,7 @@ fn unmatched_like<'a>(
         let mut names = std::iter::once(&one.name).chain(&one.aliases);
         Some(one.ty.required()) == wanted && names.all(|name| own.field(name).is_none())
     });
-    unmatched.map(|one| &*one.name).collect()
+    unmatched.map(|one| &*one.name).collect_vec()
 }
 
 /// Returns the struct in which a difference names a field, and that name.

@@ -15,6 +15,7 @@ mod steps;
 
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::catalog::CollectionDefinition;
 use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
 use bonsaidb_core::internal::value::types::{DocumentType, Type};
@@ -49,7 +50,7 @@ pub fn refuse(database: &str, changes: &[SchemaChange]) -> Result<()> {
     let is_refused = |change: &&SchemaChange| {
         change.consequence == Consequence::Refused && change.kind != Kind::RefusedRename
     };
-    let changes: Vec<_> = changes.iter().filter(is_refused).cloned().collect();
+    let changes = changes.iter().filter(is_refused).cloned().collect_vec();
     if changes.is_empty() {
         return Ok(());
     }

@@ -3,6 +3,7 @@
 //! A right path matches nothing either in a database that is younger than the field. So a path is reported only while the documents
 //! may have a former field that nothing erases.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::catalog::CollectionDefinition;
 use bonsaidb_core::internal::catalog::keep::{describes, hides, nearest};
 use bonsaidb_core::internal::value::types::{self, Change, DocumentType};
@@ -34,7 +35,7 @@ pub(super) fn compare(
         let earlier = types
             .held()
             .filter(|ty| types.position(ty) < Some(end) && !ty.removed.contains(path));
-        let mut left: Vec<_> = earlier.flat_map(|ty| gone(ty, own)).collect();
+        let mut left = earlier.flat_map(|ty| gone(ty, own)).collect_vec();
         left.retain(|one| !is_listed(one));
         let may_be_hidden =
             hides(&own.contents, path) || types.all().any(|ty| hides(&ty.contents, path));
@@ -63,5 +64,5 @@ fn gone(former: &DocumentType, own: &DocumentType) -> Vec<String> {
             Change::FieldRemoved | Change::FieldReplaced(_) | Change::VariantCaptured
         )
     });
-    gone.map(|one| one.field()).collect()
+    gone.map(|one| one.field()).collect_vec()
 }

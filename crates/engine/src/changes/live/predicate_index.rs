@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::slice;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::Result;
 use bonsaidb_core::internal::expr::evaluate::{Column, Predicate, Row};
 use bonsaidb_core::internal::value::append_sort_key;
@@ -51,7 +52,7 @@ impl PredicateIndex {
         let position = self.position(&equalities).unwrap_or_else(|| {
             let columns = equalities.iter().map(|(column, _)| Column::clone(column));
             self.0.push(Signature {
-                columns: columns.collect(),
+                columns: columns.collect_vec(),
                 entries: BTreeSet::new(),
             });
             self.0.len() - 1

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use bonsaidb_collections::{IteratorExt, LiteMap};
 use bonsaidb_core as core;
 use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator, Predicate};
@@ -34,7 +35,7 @@ type Owner = Option<u64>;
 pub(super) struct Subscriptions {
     by_version: BTreeMap<u64, Subscription>,
     versions: BTreeMap<(Owner, FilterHash, Topic), u64>,
-    collections: BTreeMap<CollectionName, (Evaluator, PredicateIndex)>,
+    collections: LiteMap<CollectionName, (Evaluator, PredicateIndex)>,
     /// The memory of each owner.
     bytes: BTreeMap<u64, usize>,
     /// The steps for each owner in this batch.
@@ -241,7 +242,7 @@ impl Subscriptions {
         let all = self.by_version.iter_mut();
         let versions = all
             .filter_map(|(version, one)| test(one).then_some(*version))
-            .collect();
+            .collect_vec();
         self.remove(versions, waiters);
     }
 

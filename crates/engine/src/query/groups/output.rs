@@ -1,5 +1,6 @@
 //! The last stage of an aggregation: it merges the parts of each group, and applies the condition, the order and the limit.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::internal::expr::evaluate::{
     Column, Contents, Evaluator, GroupBinder, Predicate, Related,
@@ -60,7 +61,7 @@ impl Selection {
             _ => Ok(None),
         });
         let selection = Self {
-            results: results.collect::<core::Result<_>>()?,
+            results: results.try_collect_vec()?,
             having: binder.predicate(&query.having)?,
             order,
             query,

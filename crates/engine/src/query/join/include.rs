@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::expr::evaluate::Column;
 use bonsaidb_core::internal::request::query::Projection;
@@ -94,7 +95,7 @@ impl IncludedPage<'_> {
         self.parts
             .into_iter()
             .map(|(mut included, known)| {
-                included.looked_up = Some(known.into_keys().collect());
+                included.looked_up = Some(known.into_keys().collect_vec());
                 included.rows.truncate(rows);
                 included
             })

@@ -15,10 +15,10 @@ mod pinned_query;
 mod planner;
 mod reference;
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
+use bonsaidb_collections::LiteMap;
 use bonsaidb_core as core;
 use bonsaidb_core::internal::catalog::index::Entries;
 use bonsaidb_core::internal::expr::syntax::{Join, Joined, Referrers, Segment};
@@ -41,14 +41,14 @@ use crate::views::{Expired, ViewIndex};
 use crate::{Error, Result};
 
 /// The uncommitted writes of each collection that has any.
-pub(crate) type Deltas = Arc<Mutex<BTreeMap<CollectionName, Delta>>>;
+pub(crate) type Deltas = Arc<Mutex<LiteMap<CollectionName, Delta>>>;
 
 /// The state that a query with joins shares with all its lookups.
 pub(super) struct Joins {
     context: Weak<Context>,
     pinned: Pinned,
     deltas: Option<Deltas>,
-    sides: BTreeMap<CollectionName, Side>,
+    sides: LiteMap<CollectionName, Side>,
     scan_budget: Option<u64>,
     /// The part of that budget which is spent. Planning and execution have one each.
     spent: AtomicU64,
@@ -86,7 +86,8 @@ impl Joins {
         let (parts, mut joins) = ((query, &yields), Vec::new());
         parts.visit_joins(&mut |join| joins.push(join));
         let open = |name| Side::open(context, pinned, query, name);
-        let mut sides = BTreeMap::from([(query.collection.clone(), open(&query.collection)?)]);
+        let mut sides = LiteMap::new_vec();
+        sides.insert(query.collection.clone(), open(&query.collection)?);
         for join in joins {
             let name = join.collection();
             let mut side = sides.remove(name).map_or_else(|| open(name), Ok)?;

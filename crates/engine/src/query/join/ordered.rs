@@ -8,6 +8,7 @@ use std::mem;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::catalog::index::Entries;
 use bonsaidb_core::internal::expr::evaluate::{Column, Contents};
 use bonsaidb_core::internal::expr::syntax::{DisplayPath, Order, Segment};
@@ -20,7 +21,7 @@ use crate::query::bind::BoundQuery;
 use crate::query::order::SortField;
 use crate::query::prepared::NO_OVERLAY;
 use crate::query::rows::Counters;
-use crate::query::{Prepared, Scanner, Views};
+use crate::query::{Prepared, Scanner};
 use crate::sort::{Records, Sorted, Sorter};
 use crate::sync::lock;
 use crate::views::EntryRange;
@@ -139,7 +140,7 @@ impl Search<'_> {
         let Some((index, view)) = all.next() else {
             return Ok(None);
         };
-        let views = &Views::from([(index.clone(), Arc::clone(view))]);
+        let views = &std::iter::once((index.clone(), Arc::clone(view))).collect_lite_map();
         let mut query = self.planner.joins.query(name)?;
         query.order.push(Order {
             path: path.to_vec(),

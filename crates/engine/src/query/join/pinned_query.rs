@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::expr::syntax::Joined;
 use bonsaidb_core::internal::request::query::{Query, Scopes};
 use bonsaidb_core::internal::request::write::reads::{Output, ReadValue};
@@ -36,7 +37,7 @@ impl PinnedQuery {
             .into_iter()
             .map(|one| one.collection);
         Ok(Self {
-            collections: joined.chain([query.collection.clone()]).collect(),
+            collections: joined.chain([query.collection.clone()]).collect_set(),
             query,
             output,
             rows_read: 0,

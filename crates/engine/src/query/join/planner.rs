@@ -10,6 +10,7 @@ use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::expr::evaluate::{Column, Predicate};
 use bonsaidb_core::internal::expr::syntax::{
     DisplayPath, Filter, Join, Joined, Literal, Path, Segment, Test,
@@ -259,7 +260,7 @@ impl Planner<'_> {
         restrict(
             bound,
             &own,
-            ids.iter().map(|id| own.key_of_id(id)).collect(),
+            ids.iter().map(|id| own.key_of_id(id)).collect_vec(),
         )
         .map(|()| true)
     }
@@ -361,7 +362,7 @@ pub(super) fn column(bound: &BoundQuery, path: &[Segment]) -> Result<Column> {
 /// Adds the condition that a column has one of these keys. It does not change the binding of page tokens.
 pub(super) fn restrict(bound: &mut BoundQuery, column: &Column, keys: Vec<Vec<u8>>) -> Result<()> {
     let keys = keys.into_iter().map(|key| Literal::Key(key.into()));
-    let filter = Filter::Field(column.path().to_vec(), Test::In(keys.collect()));
+    let filter = Filter::Field(column.path().to_vec(), Test::In(keys.collect_vec()));
     let test = user_code::call("the query", || bound.evaluator.predicate(&filter))?;
     bound.predicate = mem::replace(&mut bound.predicate, Predicate::And(Vec::new())).and(test);
     Ok(())

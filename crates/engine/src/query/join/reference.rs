@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::expr::evaluate::Column;
@@ -79,7 +80,7 @@ impl Reference {
                 .iter()
                 .map(|prefix| find(prefix))
                 .collect::<Option<Vec<_>>>()?;
-            Some(each.into_iter().flatten().collect::<Views>())
+            Some(each.into_iter().flatten().collect_lite_map())
         };
         let direct = for_all(&|prefix| {
             if is_to_parent || prefix.contains(&column.path()) {
@@ -104,11 +105,11 @@ impl Reference {
         let of_scope = || {
             scope.and_then(|_| {
                 for_all(&|prefix| {
-                    let fields: Vec<_> = prefix
+                    let fields = prefix
                         .iter()
                         .copied()
                         .filter(|path| *path != [Segment::Id])
-                        .collect();
+                        .collect_vec();
                     if fields.is_empty() {
                         Some(Views::new())
                     } else {
@@ -183,7 +184,7 @@ impl Reference {
             Automatic::Built(pairs) => {
                 let rest = &pairs[pairs.partition_point(|pair| *pair.0 < *id)..];
                 let own = &rest[..rest.partition_point(|pair| *pair.0 == *id)];
-                (own.len() <= IDS_MAX).then(|| own.iter().map(|pair| pair.1.to_vec()).collect())
+                (own.len() <= IDS_MAX).then(|| own.iter().map(|pair| pair.1.to_vec()).collect_vec())
             }
             _ => None,
         };
@@ -243,15 +244,15 @@ fn prefixes<'a>(scopes: &'a Scopes, parent: Option<&'a ParentLookup>) -> Vec<Vec
             [&parent.path[..]]
                 .into_iter()
                 .chain(paths(branch))
-                .collect()
+                .collect_vec()
         })
     });
     scopes
         .branches
         .iter()
-        .map(|branch| paths(branch).collect())
+        .map(|branch| paths(branch).collect_vec())
         .chain(by_parent)
-        .collect()
+        .collect_vec()
 }
 
 /// Whether an index lacks so few documents that each lookup can read them.

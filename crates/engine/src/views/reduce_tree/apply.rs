@@ -6,6 +6,7 @@
 //! Further entries may have changed that only a later batch names. So the update relies on stored nodes alone: every
 //! recomputed node is correct, and later batches fix the rest.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_store::Plan;
 
 use crate::views::entry::Layout;
@@ -161,7 +162,7 @@ impl TreeUpdate<'_, '_> {
             }
             let documents = of_key.iter().map(|entry| entry[key.len()..].to_vec());
             let scope = Scope::inner(key.clone());
-            match self.propagate(&scope, stored.height, documents.collect())? {
+            match self.propagate(&scope, stored.height, documents.collect_vec())? {
                 None => {}
                 Some(Some(root)) if root == stored => {}
                 Some(Some(root)) if root.count >= self.shape.heavy_min => {
@@ -190,8 +191,11 @@ impl TreeUpdate<'_, '_> {
     /// Deletes the nodes of one level, and returns whether there were any.
     pub fn drop_level(&mut self, scope: &Scope, level: u8) -> Result<bool> {
         let (from, to) = (scope.row(level, &[]), scope.end(level));
-        let rows = self.rows().records(&from, &to)?.map(|node| Ok(node?.0));
-        let rows = rows.collect::<Result<Vec<_>>>()?;
+        let rows = self
+            .rows()
+            .records(&from, &to)?
+            .map(|node| node.map(|node| node.0));
+        let rows = rows.try_collect_vec()?;
         let had_rows = !rows.is_empty();
         for row in rows {
             self.set(row, None);

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::serialization::Value;
 
 /// The tolerance for floats, relative to the greatest input: a few roundings of an `f32`.
@@ -29,9 +30,9 @@ pub(in crate::views) fn approx_eq(
         (Some(one), Some(other)) => {
             let [parts, orders] = [parts, orders].map(|values| {
                 let values = values.iter().filter_map(|value| read(value));
-                values.collect::<Vec<_>>()
+                values.collect_vec()
             });
-            let [parts, orders] = [&parts, &orders].map(|values| values.iter().collect::<Vec<_>>());
+            let [parts, orders] = [&parts, &orders].map(|values| values.iter().collect_vec());
             values_eq(&one, &other, &parts, &orders)
         }
         _ => is_permutation(one, other) || is_rounded(one, other),
@@ -65,13 +66,13 @@ fn values_eq(one: &Value, other: &Value, parts: &[&Value], orders: &[&Value]) ->
         (Value::List(one), Value::List(other)) => elements_eq(one, other, parts, orders),
         (Value::Map(_), Value::Map(_)) => {
             let [one, other] = [one, other].map(entries);
-            let [parts, orders] = [parts, orders]
-                .map(|values| values.iter().copied().map(entries).collect::<Vec<_>>());
+            let [parts, orders] =
+                [parts, orders].map(|values| values.iter().copied().map(entries).collect_vec());
             one.len() == other.len()
                 && one.iter().all(|(key, value)| {
                     let [parts, orders] = [&parts, &orders].map(|maps| {
                         let values = maps.iter().filter_map(|map| map.get(key).copied());
-                        values.collect::<Vec<_>>()
+                        values.collect_vec()
                     });
                     let other = other.get(key);
                     other.is_some_and(|other| values_eq(value, other, &parts, &orders))
@@ -114,12 +115,12 @@ fn entries(value: &Value) -> BTreeMap<String, &Value> {
 /// Compares elements in order, then as multisets, because a set serializes like a list.
 fn elements_eq(one: &[Value], other: &[Value], parts: &[&Value], orders: &[&Value]) -> bool {
     let parts = parts.iter().flat_map(|part| elements(part));
-    let parts = parts.collect::<Vec<_>>();
+    let parts = parts.collect_vec();
     let mut pairs = one.iter().zip(other).enumerate();
     if one.len() == other.len()
         && pairs.all(|(index, (one, other))| {
             let orders = orders.iter().filter_map(|order| elements(order).get(index));
-            values_eq(one, other, &parts, &orders.collect::<Vec<_>>())
+            values_eq(one, other, &parts, &orders.collect_vec())
         })
     {
         return true;
@@ -129,7 +130,7 @@ fn elements_eq(one: &[Value], other: &[Value], parts: &[&Value], orders: &[&Valu
         let mut elements = elements.iter().cloned().collect::<VecDeque<_>>();
         elements
             .make_contiguous()
-            .sort_by_cached_key(Value::to_string);
+            .sort_by_cached_key(|value| value.to_string().into_bytes());
         elements
     };
     let mut left = sorted(other);

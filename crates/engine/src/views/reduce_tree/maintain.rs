@@ -12,6 +12,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_core::schema::{ViewName, view};
 use bonsaidb_store::{Database, Direction, Import, Plan, Read, TableId};
@@ -135,7 +136,7 @@ impl<'a> TreeMaintainer<'a> {
         }
         let scan_max = self.limits.scan_max;
         let entries = self.rows(reader).entries(&[], None)?.take(scan_max + 1);
-        let entries = entries.collect::<Result<Vec<_>, _>>()?;
+        let entries = entries.try_collect_vec()?;
         Ok((entries.len() <= scan_max).then(|| self.scanner(reader)))
     }
 
@@ -475,7 +476,7 @@ impl<'a> TreeMaintainer<'a> {
             shape: &meta.shape,
             reducer: self.reducer,
         };
-        meta.root = update.apply(meta.root.take(), &entries.collect::<Vec<_>>())?;
+        meta.root = update.apply(meta.root.take(), &entries.collect_vec())?;
         // A full batch of a lazy view may leave further rows with its last number.
         if self.dirty_log.is_eager || pending.rows.len() < self.limits.step {
             meta.applied = DirtyLog::last_number(&pending)?;

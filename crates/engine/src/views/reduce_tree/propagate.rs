@@ -1,6 +1,8 @@
 //! The upward pass of an update of a reduce tree (a view's stored partial aggregates): it recomputes the ancestors of
 //! changed nodes, level by level up to the root.
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::Result;
 use crate::views::entry_values::EntryValues;
 use crate::views::reduce_tree::apply::TreeUpdate;
@@ -45,7 +47,7 @@ impl TreeUpdate<'_, '_> {
                 continue;
             }
             let nodes = self.rows().nodes(scope, level, &[], None)?.take(2);
-            let nodes = nodes.collect::<Result<Nodes, _>>()?;
+            let nodes = nodes.try_collect_vec()?;
             if nodes.len() < 2 {
                 for above in level..height {
                     self.drop_level(scope, above)?;

@@ -6,6 +6,7 @@
 
 use std::ops::ControlFlow;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::connection::SerializedQueryKey;
 use bonsaidb_core::connection::Sort;
 use bonsaidb_core::schema::view::map::MappedSerializedValue;
@@ -249,12 +250,12 @@ impl Reader<'_> {
             .rows
             .nodes(scope, 1, &[], None)?
             .take(SAMPLED_NODES + 1);
-        let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
+        let nodes = nodes.try_collect_vec()?;
         let start = |at: usize| nodes.get(at).map(|(row, _)| scope.item(row).to_vec());
         let sampled = nodes.iter().take(SAMPLED_NODES).enumerate();
         Ok(sampled
             .map(|(at, (row, record))| (scope.item(row).to_vec(), start(at + 1), record.clone()))
-            .collect())
+            .collect_vec())
     }
 
     /// Returns the value of the root, if it is stored.

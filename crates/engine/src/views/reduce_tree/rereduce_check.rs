@@ -10,6 +10,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_store::Read;
 
@@ -60,7 +61,7 @@ impl TreeMaintainer<'_> {
             return Ok(());
         }
         let keys = sample(&self.rows(reader))?;
-        let keys = keys.iter().map(Values::slices).collect::<Vec<_>>();
+        let keys = keys.iter().map(Values::slices).collect_vec();
         let mut hasher = DefaultHasher::new();
         keys.hash(&mut hasher);
         let hash = hasher.finish();
@@ -121,7 +122,7 @@ fn difference(reducer: Reducer<'_>, keys: &[Vec<Mapping<'_>>]) -> Result<Option<
         results.push((mappings[0].0, reducer.call(mappings, false)?));
     }
     let results = results.iter().map(|(key, value)| (*key, &value[..]));
-    difference_in(reducer, &results.collect::<Vec<_>>(), true)
+    difference_in(reducer, &results.collect_vec(), true)
 }
 
 fn difference_in(
@@ -140,7 +141,7 @@ fn difference_in(
         return Ok(None);
     }
     let mappings = &mappings[..];
-    let parts = mappings.iter().map(|(_, value)| *value).collect::<Vec<_>>();
+    let parts = mappings.iter().map(|(_, value)| *value).collect_vec();
     let approx_eq = |[one, other]: [&[u8]; 2]| approx_eq(one, other, &parts, &[]);
     for at in [1, mappings.len() - 1] {
         let reduce = || {
@@ -176,11 +177,11 @@ fn is_rounding(
     for _ in 0..mappings.len() {
         mappings.rotate_left(1);
         orders.push(reducer.call(&mappings, rereduce)?);
-        let reversed = mappings.iter().rev().copied().collect::<Vec<_>>();
+        let reversed = mappings.iter().rev().copied().collect_vec();
         orders.push(reducer.call(&reversed, rereduce)?);
     }
-    let parts = mappings.iter().map(|(_, value)| *value).collect::<Vec<_>>();
-    let orders = orders.iter().map(Vec::as_slice).collect::<Vec<_>>();
+    let parts = mappings.iter().map(|(_, value)| *value).collect_vec();
+    let orders = orders.iter().map(Vec::as_slice).collect_vec();
     Ok(approx_eq(one, other, &parts, &orders))
 }
 

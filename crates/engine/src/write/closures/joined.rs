@@ -3,7 +3,8 @@
 
 use std::mem;
 
-use bonsaidb_core::document::{Header, Revision};
+use bonsaidb_collections::IteratorExt;
+use bonsaidb_core::document::Revision;
 use bonsaidb_core::internal::request::query::Partial;
 use bonsaidb_core::internal::request::write::reads::{QueryRead, ReadValue};
 use bonsaidb_core::serialization::to_vec;
@@ -161,24 +162,14 @@ fn digest(result: &Result<ReadValue>) -> Result<[u8; 32]> {
                 let headers = |row: &Vec<usize>| {
                     row.iter()
                         .map(|position| &included.documents[*position].header)
-                        .collect()
+                        .collect_vec()
                 };
-                bytes.extend(to_vec(
-                    &included
-                        .rows
-                        .iter()
-                        .map(headers)
-                        .collect::<Vec<Vec<&Header>>>(),
-                )?);
+                bytes.extend(to_vec(&included.rows.iter().map(headers).collect_vec())?);
             }
         }
         Ok(ReadValue::Groups(groups)) => {
             for group in groups {
-                let results = group
-                    .results
-                    .iter()
-                    .map(Partial::value)
-                    .collect::<Result<Vec<_>, _>>()?;
+                let results = group.results.iter().map(Partial::value).try_collect_vec()?;
                 bytes.extend(to_vec(&(&group.values, results))?);
             }
         }

@@ -2,8 +2,9 @@
 //!
 //! Only the commit decides whether the user may join a scope, so no query may read it before. It is refused, and does not omit it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use bonsaidb_collections::LiteMap;
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::request::query::Query;
@@ -15,7 +16,7 @@ use crate::Result;
 
 /// For each collection, the own writes because of which its queries would be incomplete.
 #[derive(Default)]
-pub(super) struct NewScopes(BTreeMap<CollectionName, BTreeSet<(CollectionName, DocumentId)>>);
+pub(super) struct NewScopes(LiteMap<CollectionName, BTreeSet<(CollectionName, DocumentId)>>);
 
 impl NewScopes {
     /// Records the newest state of an own write, and returns about the memory that this takes.
@@ -25,7 +26,7 @@ impl NewScopes {
         key: &(CollectionName, DocumentId),
         document: Option<&OwnedDocument>,
     ) -> Result<usize> {
-        for writes in self.0.values_mut() {
+        for (_, writes) in &mut self.0 {
             writes.remove(key);
         }
         let Some(document) = document else {

@@ -2,9 +2,9 @@
 
 #![allow(clippy::unused_self)] // the signatures are those of the feature
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bonsaidb_collections::LiteMap;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 
 use crate::views::ViewIndex;
@@ -13,7 +13,7 @@ use crate::views::ViewIndex;
 pub(super) struct RuleIndexes;
 
 impl RuleIndexes {
-    pub const fn new(_: &Schematic, _: &BTreeMap<ViewName, Arc<ViewIndex>>) -> Self {
+    pub const fn new(_: &Schematic, _: &LiteMap<ViewName, Arc<ViewIndex>>) -> Self {
         Self
     }
 

@@ -9,6 +9,7 @@ mod opaque;
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::keep::{Keeper, Merged, describes, is_same};
@@ -134,11 +135,11 @@ impl CollectionPlanner<'_> {
         merge: impl FnOnce(Keeper<'_>) -> core::Result<T>,
     ) -> Result<T> {
         let others = recorded.all().filter(|one| one.version == writer.version);
-        let others: Vec<_> = others.map(|one| &one.contents).collect();
+        let others = others.map(|one| &one.contents).collect_vec();
         // The age of an unrecorded client is unknown, so this program's type counts as later.
         let own = &self.collection.document_type;
         let own = (own.fingerprint() != writer.fingerprint()).then_some(&own.contents);
-        let later: Vec<_> = recorded.later_than(writer).chain(own).collect();
+        let later = recorded.later_than(writer).chain(own).collect_vec();
         let round_trip = |contents: &[u8]| self.reencode(contents);
         let keeper = Keeper::new(writer, &round_trip)
             .beside(&others)

@@ -6,6 +6,8 @@
 
 use std::ops::ControlFlow;
 
+use bonsaidb_collections::sort_by;
+
 use crate::auth::statements::{Action, ActionName, ActionNameList};
 
 /// A set of action names. It covers every action that has one of them as a prefix.
@@ -25,7 +27,7 @@ impl AllowedActions {
 
     /// Restores the invariants.
     pub fn compile(&mut self) {
-        self.names.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+        sort_by(&mut self.names, |a, b| a.0.cmp(&b.0));
         // The names that a name covers follow it directly.
         self.names
             .dedup_by(|later, kept| later.0.starts_with(&kept.0));

@@ -12,6 +12,7 @@ use std::fmt::{self, Debug};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
+use bonsaidb_collections::IteratorExt;
 use serde::{Deserialize, Serialize};
 
 use self::tree::Tree;
@@ -46,7 +47,7 @@ impl Permissions {
         let all = permissions
             .into_iter()
             .flat_map(|one| one.tree.statements());
-        Self::from(all.collect::<Vec<_>>())
+        Self::from(all.collect_vec())
     }
 
     /// Checks that `action` is allowed on the resource.
@@ -165,6 +166,6 @@ impl From<Vec<Statement>> for Permissions {
 
 impl From<Permissions> for Vec<Statement> {
     fn from(permissions: Permissions) -> Self {
-        permissions.tree.statements().collect()
+        permissions.tree.statements().collect_vec()
     }
 }

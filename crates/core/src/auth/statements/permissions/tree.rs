@@ -10,6 +10,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use bonsaidb_collections::LiteMap;
+
 use super::allowed::AllowedActions;
 use crate::auth::statements::{Action, Configuration, Identifier, ResourceName, Statement};
 
@@ -28,7 +30,7 @@ struct Node {
     named: BTreeMap<Box<[u8]>, usize>,
     any: Option<usize>,
     allowed: AllowedActions,
-    configuration: BTreeMap<String, Configuration>,
+    configuration: LiteMap<String, Configuration>,
 }
 
 impl Tree {
@@ -228,7 +230,7 @@ impl Node {
             named: BTreeMap::new(),
             any: None,
             allowed: AllowedActions::default(),
-            configuration: BTreeMap::new(),
+            configuration: LiteMap::new(),
         }
     }
     fn has_rules(&self) -> bool {

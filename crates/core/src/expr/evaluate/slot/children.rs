@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::sync::OnceLock;
 
+use bonsaidb_collections::IteratorExt;
+
 use super::Slot;
 use crate::expr::evaluate::dynamic::position;
 use crate::expr::evaluate::errors::{uncheckable, unknown_field};
@@ -68,7 +70,7 @@ impl Slot {
             Type::Tuple(all) => (0..all.len())
                 .filter(|index| *index == 0 || all[*index] != all[index - 1])
                 .map(|index| self.child(index, Some(Step::Position(index))))
-                .collect(),
+                .collect_vec(),
             Type::Custom(Kind::Bytes) => of_type(Type::Primitive(Primitive::Unsigned(8))),
             _ => of_type(Type::Opaque),
         }
@@ -86,7 +88,7 @@ impl Slot {
                 found.ok_or_else(|| hides(segment))
             }
             None => {
-                let names: Vec<_> = of.fields.iter().map(|field| &*field.name).collect();
+                let names = of.fields.iter().map(|field| &*field.name).collect_vec();
                 Err(unknown_field(segment, &names))
             }
         }
@@ -147,14 +149,14 @@ impl Slot {
                 Ok(vec![tag])
             }
             Tagging::Adjacent(_, field) if name == Some(field) => {
-                Ok(variants.map(|(index, _)| content(index)).collect())
+                Ok(variants.map(|(index, _)| content(index)).collect_vec())
             }
             Tagging::Adjacent(tag, field) => Err(unknown_field(segment, &[tag, field])),
             Tagging::External => {
                 let reads = name.and_then(|name| of.variant(name)).map(|one| &one.name);
                 let found = variants.clone().find(|(_, one)| Some(&one.name) == reads);
                 let Some(((index, _), name)) = found.zip(name) else {
-                    let names: Vec<_> = of.variants.iter().map(|one| &*one.name).collect();
+                    let names = of.variants.iter().map(|one| &*one.name).collect_vec();
                     return Err(unknown_field(segment, &names));
                 };
                 self.require_stored_variant(of, name, std::slice::from_ref(segment), fuel)?;

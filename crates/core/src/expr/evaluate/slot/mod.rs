@@ -11,6 +11,9 @@ use std::borrow::Cow;
 use std::sync::OnceLock;
 
 pub(super) use self::set::Slots;
+
+use bonsaidb_collections::IteratorExt;
+
 use super::dynamic::TIME_FIELDS;
 use crate::expr::reflect::{Levels, Position};
 use crate::value::serialization::Value;
@@ -199,7 +202,7 @@ fn tag_refusal(of: &Enum, value: &Value) -> Option<String> {
     if name.is_some_and(|name| of.has_other || of.variant(name).is_some()) {
         return None;
     }
-    let names: Vec<_> = of.variants.iter().map(|one| &*one.name).collect();
+    let names = of.variants.iter().map(|one| &*one.name).collect_vec();
     Some(format!(
         "unknown variant, expected one of `{}`",
         names.join("`, `")

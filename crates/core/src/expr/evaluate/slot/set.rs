@@ -1,6 +1,8 @@
 //! `Slots`: all that is known of a value, which may have another type in each variant around it.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
+
+use bonsaidb_collections::IteratorExt;
 
 use super::Slot;
 use crate::expr::evaluate::fuel::Fuel;
@@ -24,7 +26,7 @@ impl Slots {
         let slot = ty.codec().map(|_| Slot::new(ty, may_trace));
         Self {
             is_complete: slot.is_some(),
-            all: slot.into_iter().collect(),
+            all: slot.into_iter().collect_vec(),
         }
     }
 
@@ -94,10 +96,10 @@ impl Slots {
         fuel: &Fuel,
     ) -> Result<()> {
         for slot in &self.all {
-            let mut texts = BTreeSet::new();
+            let mut texts = HashSet::new();
             for literal in literals {
                 match literal {
-                    Literal::Text(text) if texts.insert(text) => {
+                    Literal::Text(text) if texts.insert(text.as_str()) => {
                         slot.require_stored_text(path, text, fuel)?;
                     }
                     Literal::Number(Number::Float(float)) => {
@@ -115,7 +117,7 @@ impl Slots {
         let mut inner = self.clone();
         let containers = inner.take_typed().into_iter();
         let containers = containers.filter(Slot::may_have_elements);
-        inner.all = containers.flat_map(|slot| slot.elements()).collect();
+        inner.all = containers.flat_map(|slot| slot.elements()).collect_vec();
         inner
     }
 

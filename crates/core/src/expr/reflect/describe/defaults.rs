@@ -1,5 +1,7 @@
 //! `Defaults`: the values that a struct gives to the fields that a document lacks.
 
+use bonsaidb_collections::IteratorExt;
+
 use super::examples::{Examples, Required};
 use super::position::{Entries, Position};
 use crate::expr::reflect::Structure;
@@ -104,7 +106,7 @@ fn classify(values: [Value; 2], ty: &Type, read: &dyn Fn() -> Option<Value>) -> 
         return Absent::Constant(Some(hash));
     }
     values.extend((2..ORDER_SAMPLES).filter_map(|_| read()).filter(is_same));
-    let order = unordered_hash::of_order(&values.iter().collect::<Vec<_>>());
+    let order = unordered_hash::of_order(&values.iter().collect_vec());
     Absent::Constant(Some(hash.wrapping_add(order)))
 }
 

@@ -12,9 +12,9 @@ mod table;
 mod traced;
 
 use std::any::TypeId;
-use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 
+use bonsaidb_collections::LiteMap;
 use bonsaidb_pot::Request;
 
 pub(crate) use self::defaults::none as absent_option;
@@ -28,11 +28,11 @@ use crate::value::types::{DEPTH_MAX, NODES_MAX, Type};
 pub(crate) const OPENING_MAY_TRACE: bool = cfg!(any(panic = "unwind", target_family = "wasm"));
 
 /// What is found once for each type. A program has a fixed number of these.
-struct Cache<K, V: 'static>(RwLock<BTreeMap<K, &'static V>>);
+struct Cache<K, V: 'static>(RwLock<LiteMap<K, &'static V>>);
 
 impl<K: Ord, V> Cache<K, V> {
     const fn new() -> Self {
-        Self(RwLock::new(BTreeMap::new()))
+        Self(RwLock::new(LiteMap::new()))
     }
 
     /// `find` runs without the lock.

@@ -5,6 +5,7 @@
 use std::any::TypeId;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_pot::{Fault, Part, Request};
 
 use crate::expr::reflect::{Codec, Structure};
@@ -101,7 +102,7 @@ impl Position {
         let Some((before, rest)) = all.split_at_checked(index) else {
             return Self::NOWHERE;
         };
-        let after = rest.iter().skip(1).cloned().collect();
+        let after = rest.iter().skip(1).cloned().collect_vec();
         self.within(Frame::Element(before.to_vec(), after))
     }
 
@@ -112,7 +113,7 @@ impl Position {
     /// Returns the position of a map's value, of a listed field, or of a variant's content. It replaces any of `others`.
     pub(super) fn entry(&self, others: &[(Value, Value)], key: Value) -> Self {
         let others = others.iter().filter(|(other, _)| *other != key);
-        self.within(Frame::Entry(others.cloned().collect(), key))
+        self.within(Frame::Entry(others.cloned().collect_vec(), key))
     }
 
     /// Like [`entry`](Self::entry), for a field that serde may buffer: that of a tagged enum, or of a struct with `flatten`.
@@ -165,7 +166,7 @@ impl Position {
             value,
             options: options.saturating_sub(self.options),
             alike: 1 + inner.zip(declared.clone()).take_while(is_content).count(),
-            declared: declared.collect(),
+            declared: declared.collect_vec(),
         })
     }
 
@@ -252,14 +253,21 @@ impl Position {
             .fold(value, |inner, frame| match frame {
                 Frame::Element(before, after) => {
                     let after = after.iter().filter(|_| has_later_elements).cloned();
-                    Value::List(before.iter().cloned().chain([inner]).chain(after).collect())
+                    Value::List(
+                        before
+                            .iter()
+                            .cloned()
+                            .chain([inner])
+                            .chain(after)
+                            .collect_vec(),
+                    )
                 }
                 Frame::Entry(others, key) => Value::Map(
                     others
                         .iter()
                         .cloned()
                         .chain([(key.clone(), inner)])
-                        .collect(),
+                        .collect_vec(),
                 ),
                 Frame::Key => Value::Map(vec![(inner, Value::None)]),
             })

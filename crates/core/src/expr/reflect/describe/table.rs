@@ -2,6 +2,7 @@
 //!
 //! A derive cannot see whether `Deserialize` is written by hand. So a type that asks for other names than its table has is traced.
 
+use bonsaidb_collections::{IteratorExt, sort};
 use bonsaidb_pot::Request;
 
 use super::defaults::{self, Defaults};
@@ -65,7 +66,7 @@ impl Members {
             .read_names(number)
             .into_iter()
             .filter(|one| *one != name);
-        (name.into(), others.map(Into::into).collect())
+        (name.into(), others.map(Into::into).collect_vec())
     }
 
     /// Returns whether serde's derive would ask for this.
@@ -76,13 +77,13 @@ impl Members {
             if self.table.attributes.is_empty() && names.eq(asked.iter().copied()) {
                 return true;
             }
-            let mut own: Vec<_> = self
+            let mut own = self
                 .read()
                 .flat_map(|one| self.table.read_names(one))
-                .collect();
+                .collect_vec();
             let mut asked = asked.to_vec();
-            own.sort_unstable();
-            asked.sort_unstable();
+            sort(&mut own);
+            sort(&mut asked);
             own == asked
         };
         match request {
@@ -205,7 +206,7 @@ impl Describer {
             };
             self.below(|this| this.describe(levels, &outer))
         };
-        Type::Tuple(fields.read().enumerate().map(element).collect())
+        Type::Tuple(fields.read().enumerate().map(element).collect_vec())
     }
 
     fn named_fields(&mut self, fields: Members, at: &Position) -> Struct {
@@ -293,7 +294,7 @@ impl Describer {
             aliases,
             ty,
             absent,
-            with: with.collect(),
+            with: with.collect_vec(),
         }
     }
 
@@ -315,7 +316,7 @@ impl Describer {
                 let example = known::example(levels.id()?).or_else(asked)?;
                 Some((fields.table.read_names(number)[0].into(), example))
             });
-            Defaults::of(at, given.collect(), &mut self.examples)
+            Defaults::of(at, given.collect_vec(), &mut self.examples)
         })
     }
 }

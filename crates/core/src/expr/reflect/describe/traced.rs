@@ -1,5 +1,6 @@
 //! The description of a type without a table, from the requests and the typed errors of its `Deserialize`.
 
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_pot::{Fault, Request};
 
 use super::defaults::Defaults;
@@ -68,7 +69,7 @@ impl Describer {
                     Some(before) => self.trace_below(&at.element(before)),
                     None => Type::Opaque,
                 };
-                Type::Tuple((0..length).map(element).collect())
+                Type::Tuple((0..length).map(element).collect_vec())
             }
             // A struct with `flatten` asks for a map with any keys, and lists no names.
             Request::Map if at.key().request() == Some(Request::Any) => Type::Opaque,
@@ -92,7 +93,7 @@ impl Describer {
             let ty = self.trace_below(&at.entry(&defaults.required.entries, name.into()));
             fields.push(Field {
                 name: name.into(),
-                aliases: aliases.into_iter().map(Into::into).collect(),
+                aliases: aliases.into_iter().map(Into::into).collect_vec(),
                 absent: defaults.absent(at, [name, name], &ty),
                 ty,
                 with: Vec::new(),

@@ -1,5 +1,7 @@
 //! Decoding of serialized index entries into the key and value types of their view.
 
+use bonsaidb_collections::IteratorExt;
+
 use crate::catalog::View;
 use crate::error::display;
 use crate::typed::document::{CollectionDocument, OwnedDocument};
@@ -83,8 +85,10 @@ impl MappedSerializedDocuments {
             documents: self
                 .documents
                 .into_iter()
-                .map(|(id, document)| Ok((id.deserialize()?, document)))
-                .collect::<Result<_>>()?,
+                .map(|(id, document)| Ok::<_, crate::Error>((id.deserialize()?, document)))
+                .try_collect_vec()?
+                .into_iter()
+                .collect(),
         })
     }
 }

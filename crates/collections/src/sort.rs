@@ -1,14 +1,35 @@
-//! A stable sort helper that is compiled once for all element types. Rarely run code uses it to keep binaries small.
+//! A stable sort that is compiled once for all element types, for short lists and rarely run code.
 //!
 //! The standard library compiles its sort, about 25 kB of code, again for each element type and comparison. This one
 //! sorts indices, and is compiled once.
 
 use std::cmp::Ordering;
 
+/// Up to this length, an insertion sort saves the allocation of indices.
+const SHORT: usize = 5;
+
 /// Sorts `items`, and keeps the order of equal ones. O(n log n) time and O(n) memory.
 pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
-    let sources = sorted_indices(items.len(), &|a, b| compare(&items[a], &items[b]));
-    permute(sources, &mut |a, b| items.swap(a, b));
+    if items.len() > SHORT {
+        let sources = sorted_indices(items.len(), &|a, b| compare(&items[a], &items[b]));
+        return permute(sources, &mut |a, b| items.swap(a, b));
+    }
+    for mut at in 1..items.len() {
+        while at > 0 && compare(&items[at], &items[at - 1]).is_lt() {
+            items.swap(at, at - 1);
+            at -= 1;
+        }
+    }
+}
+
+/// Like [`sort_by`], in the order of a key.
+pub fn sort_by_key<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
+    sort_by(items, |a, b| key(a).cmp(&key(b)));
+}
+
+/// Like [`sort_by`], in the order of the items.
+pub fn sort<T: Ord>(items: &mut [T]) {
+    sort_by(items, T::cmp);
 }
 
 fn sorted_indices(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
@@ -38,7 +59,7 @@ mod tests {
 
     #[test]
     fn every_short_sequence_is_sorted_as_by_the_stable_sort() {
-        for length in 0..=6 {
+        for length in 0..=7 {
             for number in 0..4_u32.pow(length) {
                 let digits = (0..length).map(|target| (number >> (2 * target) & 3, target));
                 let mut items = digits.collect::<Vec<_>>();
