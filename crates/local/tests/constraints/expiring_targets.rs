@@ -84,6 +84,28 @@ fn a_new_document_inherits_no_references_from_an_expired_one() {
     assert_eq!(File::get(&2, &db).unwrap().unwrap().contents.viewer, None);
 }
 
+/// A path tested the closure's own writes for expiry only if a stored document had expired too.
+#[test]
+fn a_path_finds_no_target_that_its_closure_has_expired() {
+    use bonsaidb_core::transaction::Transact;
+
+    let counts = filled(in_memory()).transact(|tx| {
+        let owned = || {
+            File::find(tx)
+                .filter(|file| file.owner.target().exists())
+                .count()
+        };
+        let before = owned()?;
+        Trial {
+            until: past(),
+            plan: Ref::new(1),
+        }
+        .overwrite_into(&1, tx)?;
+        Ok([before, owned()?])
+    });
+    assert_eq!(counts.unwrap(), [1, 0]);
+}
+
 #[test]
 fn an_expired_document_restricts_nothing() {
     let db = filled(in_memory());

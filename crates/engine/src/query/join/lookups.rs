@@ -120,7 +120,9 @@ impl Joins {
         match self.written(&collection.name, id, writes) {
             Some(Some(document)) => admit(
                 Stored::Overlay(&document),
-                expired.map_or(Ok(false), |all| all.covers(&document))?,
+                side.expired_writes
+                    .as_ref()
+                    .map_or(Ok(false), |all| all.covers(&document))?,
             ),
             None if collection.documents != ABSENT => {
                 match snapshot.get(collection.documents, id)? {

@@ -65,7 +65,10 @@ pub(super) struct Joins {
 struct Side {
     /// The query of all its visible documents.
     all: BoundQuery,
+    /// Set if the snapshot may have expired documents.
     expired: Option<Expired>,
+    /// The test for uncommitted documents, which may have expired even if no stored one has.
+    expired_writes: Option<Expired>,
     names: Arc<Dictionary>,
     is_target: bool,
     /// Set if `all` lacks the documents that only their parent makes visible.
@@ -223,6 +226,7 @@ impl Side {
         let all = Prepared::bind(context, collection, all, None, None)?;
         Ok(Self {
             expired: find_expired(&all, collection, &pinned.documents)?,
+            expired_writes: Expired::now(collection, &pinned.documents)?,
             names: collection.packing.names.covering(&pinned.documents)?,
             is_target: false,
             parent: lookup
