@@ -43,13 +43,18 @@ pub(super) fn fence_reads<'a>(
         _ => false,
     });
     for name in read.chain(filters.map(|one| &one.collection)) {
-        let collection = context.collection(name)?;
-        if collection.expiry.get().is_some() {
-            guard(plan, collection);
-        }
-        if Expired::find(collection, plan)?.is_some() {
-            write(plan, collection);
-        }
+        fence_read(plan, context.collection(name)?)?;
+    }
+    Ok(())
+}
+
+/// Fences a collection after the plan has read it.
+pub(super) fn fence_read(plan: &mut Plan<'_>, collection: &Collection) -> Result<()> {
+    if collection.expiry.get().is_some() {
+        guard(plan, collection);
+    }
+    if Expired::find(collection, plan)?.is_some() {
+        write(plan, collection);
     }
     Ok(())
 }

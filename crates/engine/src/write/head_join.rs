@@ -10,6 +10,7 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{ALL_KEYS, Plan, Snapshot};
 
 use super::Writer;
+use super::expiry_fence::fence_read;
 use super::head_query::{changed_ids, conflict};
 use super::modify::memory_bytes;
 use super::transaction::TransactionPlanner;
@@ -66,6 +67,9 @@ impl HeadJoin {
             &deltas,
             Budget::RESPONSE,
         )?;
+        for name in &self.guarded {
+            fence_read(plan, writer.context.collection(name)?)?;
+        }
         // A budget above the default counts as one.
         let default = writer.context.options.scan_budget.max(STEP_ROWS_MIN);
         planner
