@@ -5,10 +5,9 @@
 //! 1. There is at most one open [`Instance`] for each name.
 //! 2. The lock is released after every file is closed.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-
-use bonsaidb_collections::{IteratorExt, LiteMap};
 
 use crate::error::{Error, Result};
 use crate::file_cache::FileCache;
@@ -31,7 +30,7 @@ pub(crate) struct Registry {
     pub(crate) options: Options,
     /// `None` for a store in memory.
     pub(crate) wal: Option<Arc<Wal>>,
-    databases: Mutex<LiteMap<String, Arc<Slot>>>,
+    databases: Mutex<BTreeMap<String, Arc<Slot>>>,
     pub(crate) open: Arc<FileCache>,
     /// Commit latencies.
     pub(crate) commits: Arc<Histogram>,
@@ -92,7 +91,7 @@ impl Registry {
             folder,
             options,
             wal,
-            databases: Mutex::new(LiteMap::new()),
+            databases: Mutex::new(BTreeMap::new()),
             open,
             commits: Arc::default(),
             swap_lock: Arc::default(),
@@ -132,11 +131,8 @@ impl Registry {
 
     /// Returns the databases that are open.
     pub(crate) fn open_databases(&self) -> Vec<Arc<Instance>> {
-        let slots = lock(&self.databases).values().cloned().collect_vec();
-        slots
-            .iter()
-            .filter_map(|slot| lock(slot).clone())
-            .collect_vec()
+        let slots = lock(&self.databases).values().cloned().collect::<Vec<_>>();
+        slots.iter().filter_map(|slot| lock(slot).clone()).collect()
     }
 
     pub(crate) fn files(&self, name: &str) -> DatabaseFiles {
@@ -178,7 +174,7 @@ impl Registry {
         }
         let databases = std::mem::take(&mut *lock(&self.databases));
         let mut result = Ok(());
-        for (_, slot) in databases {
+        for slot in databases.into_values() {
             let inner = lock(&slot).take();
             if let Some(inner) = inner {
                 result = result.and(inner.close(StopReason::Closed));

@@ -486,7 +486,7 @@ impl Schematic {
 
 crate::support::debug_fields!(self => Schematic {
     name: self.name,
-    collections: self.collections.keys(),
+    collections: self.collections.keys().collect_vec(),
     views: self.views.keys().collect_vec(),
 });
 

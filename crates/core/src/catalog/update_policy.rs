@@ -17,7 +17,7 @@ use serde::Serialize;
 /// use bonsaidb_core::schema::{Collection, SerializedCollection};
 /// use bonsaidb_local::Database;
 /// use bonsaidb_local::config::{Builder, StorageConfiguration};
-/// use serde::{Serialize};
+/// use serde::{Deserialize, Serialize};
 ///
 /// #[derive(Debug, Clone, Serialize, Deserialize, Collection)]
 /// #[collection(name = "users", views = [UsersByName])]

@@ -1,8 +1,8 @@
 //! [`Mismatches`]: the comparisons that one database has made, so that each is made once.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 
-use bonsaidb_collections::LiteMap;
 use bonsaidb_core::internal::value::types::{DocumentType, Fingerprint};
 
 use super::Mismatch;
@@ -15,7 +15,7 @@ const ENTRY_BYTES: usize = 256;
 
 /// The caller's type, this program's, and a hash of the recorded ones with their marks.
 type Key = (Fingerprint, Fingerprint, u128);
-type Known = LiteMap<Key, Option<Arc<Mismatch>>>;
+type Known = BTreeMap<Key, Option<Arc<Mismatch>>>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Mismatches {

@@ -1,6 +1,5 @@
 //! Sort keys: byte strings that compare as the rows of a result do. Each has the key of every sort field, then the id.
 
-use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::internal::expr::evaluate::{Column, Row};
 use bonsaidb_core::internal::value::append_sort_key;
@@ -96,7 +95,7 @@ fn decode(part: &[u8], descending: bool, is_escaped: bool) -> Option<Vec<u8>> {
     let part = part
         .iter()
         .map(|byte| byte ^ mask(descending))
-        .collect_vec();
+        .collect::<Vec<_>>();
     if !is_escaped {
         return Some(part);
     }

@@ -1,6 +1,7 @@
 //! The test of a document against the scopes that access rules allow. A query needs it only where no index entry tells the scope.
 
-use bonsaidb_collections::LiteMap;
+use std::collections::BTreeMap;
+
 use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator, Predicate};
 use bonsaidb_core::internal::expr::syntax::{Filter, Join, Joined, Path};
 use bonsaidb_core::internal::request::query::{JoinedScopes, ParentLookup, Query, Scopes, Yields};
@@ -88,7 +89,7 @@ pub(crate) fn confine(
     scopes: &dyn Fn(Reach<'_>) -> Result<Option<Box<Scopes>>>,
 ) -> Result<()> {
     query.scopes = scopes(Reach::Query(query))?;
-    let (parts, mut pending) = ((&*query, &yields), LiteMap::<_, Vec<_>>::new());
+    let (parts, mut pending) = ((&*query, &yields), BTreeMap::<_, Vec<_>>::new());
     parts.visit_joins(&mut |join| {
         let fields = pending.entry(join.collection().clone()).or_default();
         if let Join::Referrers(referrers, _) = join {
@@ -99,8 +100,7 @@ pub(crate) fn confine(
         pending.entry(parent.collection.clone()).or_default();
     }
     let mut joined = JoinedScopes::new();
-    while let Some(name) = pending.keys().next().cloned() {
-        let fields = pending.remove(&name).unwrap_or_default();
+    while let Some((name, fields)) = pending.pop_first() {
         let found = match scopes(Reach::Joined(&name, &fields)) {
             Err(Error::Core(bonsaidb_core::Error::PermissionDenied(_))) => Some(Box::default()),
             found => found?,

@@ -111,7 +111,9 @@ fn an_extension_does_not_survive_a_deletion_by_filter() {
 #[test]
 fn an_extension_fails_after_a_path_has_relied_on_the_expiry() {
     fn mark_orphans(db: &impl bonsaidb_core::connection::Connection) -> Result<u64, Error> {
-        Task::find(db).filter(|t| !t.lease.target().exists()).update(|t| t.number.set(1))
+        Task::find(db)
+            .filter(|t| !t.lease.target().exists())
+            .update(|t| t.number.set(1))
     }
     let events: [fn(&Database); 2] = [
         |db| assert_eq!(db.transact(|tx| mark_orphans(tx)).unwrap(), 1),
@@ -120,7 +122,11 @@ fn an_extension_fails_after_a_path_has_relied_on_the_expiry() {
     for event in events {
         let db = open::<Leases>(in_memory());
         let _paused = pause_deletions(&db);
-        apply(&db, [put(1, &lease(1, future())), put(1, &task(0, Some(1)))]).unwrap();
+        apply(
+            &db,
+            [put(1, &lease(1, future())), put(1, &task(0, Some(1)))],
+        )
+        .unwrap();
         expire_in_plan(&db, event);
         assert_not_extended(&db);
     }

@@ -26,14 +26,12 @@ mod tail;
 mod writer;
 mod yielding;
 
+use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
 pub(crate) use self::error::WalError;
-
-use bonsaidb_collections::{IteratorExt, LiteMap};
-
 use self::queue::Queue;
 pub(crate) use self::record::{
     EMPTY_ENTRY, ENTRY, HARD_STATE, MEMBERS_ENTRY, Record, encode, encode_entry, encode_local,
@@ -85,7 +83,7 @@ pub(crate) struct Wal {
     pub(crate) manifest: Mutex<Manifest>,
     pub(crate) space: DiskSpace,
     /// The recovered records of databases that are not open yet.
-    recovered: Mutex<LiteMap<StreamId, RecoveredStream>>,
+    recovered: Mutex<BTreeMap<StreamId, RecoveredStream>>,
 }
 
 /// The WAL's callbacks into the owner of a stream.
@@ -257,7 +255,7 @@ impl Wal {
             .values()
             .filter_map(RecoveredStream::name)
             .map(str::to_owned)
-            .collect_vec()
+            .collect()
     }
 
     /// Returns the recovered records of a stream.

@@ -10,8 +10,6 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use bonsaidb_collections::LiteMap;
-
 use super::frame::FRAME_BYTES;
 use super::reader::Reader;
 use super::record::{self, Record};
@@ -23,12 +21,12 @@ use crate::ids::{StreamId, WalTime};
 use crate::metadata::FORMAT;
 
 /// The number of the last record of each stream in one segment.
-pub(super) type LastRecords = LiteMap<StreamId, u64>;
+pub(super) type LastRecords = BTreeMap<StreamId, u64>;
 
 /// The result of WAL recovery.
 #[derive(Debug, Default)]
 pub(super) struct Recovered {
-    pub(super) streams: LiteMap<StreamId, RecoveredStream>,
+    pub(super) streams: BTreeMap<StreamId, RecoveredStream>,
     /// All segment files, including empty ones.
     pub(super) segments: BTreeMap<u64, LastRecords>,
     /// The segments without a header: a crash has interrupted their creation, or they were emptied.

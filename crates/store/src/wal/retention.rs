@@ -5,10 +5,8 @@
 //! 2. The last segment with a header is never purged: it proves that the WAL was not lost.
 //! 3. A segment retains no later one. So a database that cannot checkpoint retains only those that it has written to.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
-
-use bonsaidb_collections::{IteratorExt, LiteMap};
 
 use super::WalClient;
 use super::replay::LastRecords;
@@ -22,7 +20,7 @@ pub(super) struct Retention {
     segments: BTreeMap<u64, LastRecords>,
     /// The segments that recovery found without a header.
     blank: Vec<u64>,
-    streams: LiteMap<StreamId, StreamState>,
+    streams: BTreeMap<StreamId, StreamState>,
     /// Whether all databases with recovered records were opened.
     all_known: bool,
     /// A time that every later recovery must reach.
@@ -100,7 +98,7 @@ impl Retention {
             state.checkpointed < self.last_record(**stream)
         };
         let pending = self.streams.iter().filter(is_pending);
-        pending.map(|(stream, _)| *stream).collect_vec()
+        pending.map(|(stream, _)| *stream).collect()
     }
 
     /// Returns the database of a stream, as long as it is open.
@@ -173,7 +171,7 @@ impl Retention {
 
     /// Returns the numbers of all segments.
     pub(super) fn segments(&self) -> Vec<u64> {
-        self.segments.keys().copied().collect_vec()
+        self.segments.keys().copied().collect()
     }
 
     pub(super) fn first(&self) -> u64 {
@@ -209,7 +207,7 @@ impl Retention {
         let purged = old
             .filter(|(_, marks)| !self.is_needed(marks))
             .map(|(id, _)| *id)
-            .collect_vec();
+            .collect();
         for id in &purged {
             self.segments.remove(id);
         }
@@ -237,10 +235,8 @@ impl Retention {
             let state = self.streams.get(stream)?;
             (state.checkpointed.max(state.spilled) < *index).then_some(*stream)
         });
-        let streams = lagging.collect_set().into_iter();
-        streams
-            .filter_map(|stream| self.database(stream))
-            .collect_vec()
+        let streams = lagging.collect::<BTreeSet<_>>().into_iter();
+        streams.filter_map(|stream| self.database(stream)).collect()
     }
 }
 
@@ -292,7 +288,7 @@ mod tests {
 
     #[test]
     fn records_of_unknown_streams_are_kept_until_all_databases_are_known() {
-        let marks = LastRecords::from_iter([(StreamId(7), 1)]);
+        let marks = LastRecords::from([(StreamId(7), 1)]);
         let mut retention = Retention::new(
             BTreeMap::from([(1, marks), (2, LastRecords::new())]),
             Vec::new(),

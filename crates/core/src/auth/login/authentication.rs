@@ -30,7 +30,8 @@ mod credentials {
     use arc_bytes::serde::Bytes;
 
     /// Credentials, or one step of a challenge-response login.
-    #[derive(Clone, Debug, Serialize, Deserialize)]
+    #[derive(Clone, Debug, Serialize)]
+    #[cfg_attr(feature = "protocol", derive(Deserialize))]
     #[must_use]
     pub enum Authentication {
         /// Starts a token login. The response is a session that holds a challenge.
@@ -92,7 +93,8 @@ mod credentials {
 
     /// The challenge-response algorithm that proves a token's secret without sending it.
     #[cfg(feature = "token-authentication")]
-    #[derive(Hash, Eq, PartialEq, Clone, Copy, Debug, Serialize, Deserialize)]
+    #[derive(Hash, Eq, PartialEq, Clone, Copy, Debug, Serialize)]
+    #[cfg_attr(feature = "protocol", derive(Deserialize))]
     #[non_exhaustive]
     pub enum TokenChallengeAlgorithm {
         /// A keyed hash of the challenge by BLAKE3.

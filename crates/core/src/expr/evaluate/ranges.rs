@@ -2,8 +2,6 @@
 
 use std::ops::Bound::{self, Excluded, Included, Unbounded};
 
-use bonsaidb_collections::sort_by;
-
 /// A range of key bytes. A single key is included at both ends.
 pub type KeyRange = (Bound<Vec<u8>>, Bound<Vec<u8>>);
 
@@ -39,7 +37,7 @@ pub(super) fn point(key: Vec<u8>) -> KeyRange {
 /// Sorts any ranges, drops the empty ones, and joins those that touch.
 pub(super) fn union(mut ranges: Vec<KeyRange>) -> Vec<KeyRange> {
     ranges.retain(|range| start(range) < end(range));
-    sort_by(&mut ranges, |one, other| start(one).cmp(&start(other)));
+    ranges.sort_unstable_by(|one, other| start(one).cmp(&start(other)));
     ranges.dedup_by(|next, last| {
         let touches = start(next) <= end(last);
         if touches && end(next) > end(last) {

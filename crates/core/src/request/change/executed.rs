@@ -13,7 +13,7 @@ use crate::value::names::CollectionName;
 /// # use bonsaidb_core::schema::{Collection, SerializedCollection};
 /// # use bonsaidb_local::Database;
 /// # use bonsaidb_local::config::{Builder, StorageConfiguration};
-/// # use serde::{Serialize};
+/// # use serde::{Deserialize, Serialize};
 /// # #[derive(Debug, Serialize, Deserialize, Collection)]
 /// # #[collection(name = "shapes")]
 /// # struct Shape { sides: u32 }

@@ -202,10 +202,7 @@ impl Page {
 
     /// Returns the headers of the documents.
     pub fn into_headers(self) -> Vec<Header> {
-        self.documents
-            .into_iter()
-            .map(|one| one.header)
-            .collect_vec()
+        self.documents.into_iter().map(|one| one.header).collect()
     }
 }
 

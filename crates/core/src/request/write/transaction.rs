@@ -16,7 +16,7 @@ use crate::value::names::CollectionName;
 /// use bonsaidb_core::transaction::Transaction;
 /// use bonsaidb_local::Database;
 /// use bonsaidb_local::config::{Builder, StorageConfiguration};
-/// use serde::{Serialize};
+/// use serde::{Deserialize, Serialize};
 ///
 /// #[derive(Debug, Serialize, Deserialize, Collection)]
 /// #[collection(name = "accounts")]

@@ -2,7 +2,6 @@
 
 use std::marker::PhantomData;
 
-use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
@@ -215,7 +214,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
         page.documents
             .into_iter()
             .map(|document| document.header.try_into())
-            .try_collect_vec()
+            .collect()
     }
 
     /// Chooses a field, or a tuple of fields, to return instead of whole documents.

@@ -10,8 +10,6 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use bonsaidb_collections::LiteMap;
-
 use super::allowed::AllowedActions;
 use crate::auth::statements::{Action, Configuration, Identifier, ResourceName, Statement};
 
@@ -30,7 +28,7 @@ struct Node {
     named: BTreeMap<Box<[u8]>, usize>,
     any: Option<usize>,
     allowed: AllowedActions,
-    configuration: LiteMap<String, Configuration>,
+    configuration: BTreeMap<String, Configuration>,
 }
 
 impl Tree {
@@ -230,7 +228,7 @@ impl Node {
             named: BTreeMap::new(),
             any: None,
             allowed: AllowedActions::default(),
-            configuration: LiteMap::new(),
+            configuration: BTreeMap::new(),
         }
     }
     fn has_rules(&self) -> bool {

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use bonsaidb_collections::IteratorExt;
-
 use super::{Derived, Target};
 use crate::expr::evaluate::bind::Binder;
 use crate::expr::evaluate::dynamic::SOME;
@@ -189,7 +187,7 @@ impl Column {
     pub fn key_of_id(&self, id: &[u8]) -> Vec<u8> {
         std::iter::repeat_n(SOME, self.options)
             .chain(id.iter().copied())
-            .collect_vec()
+            .collect()
     }
 
     /// Returns the condition that this reference, or one in this list, names `id`.

@@ -5,7 +5,6 @@ use std::any::TypeId;
 use std::borrow::Cow;
 
 use arc_bytes::serde::Bytes;
-use bonsaidb_collections::sort_by;
 
 use crate::catalog::declared_index::{BoundIndex, Declaration};
 use crate::catalog::index::IndexDefinition;
@@ -129,7 +128,7 @@ fn push_mapping(
 }
 
 fn keep_distinct_keys(mappings: &mut Vec<map::Serialized>) {
-    sort_by(mappings, |one, other| one.key[..].cmp(&other.key));
+    mappings.sort_unstable_by(|one, other| one.key[..].cmp(&other.key));
     mappings.dedup_by(|one, other| one.key[..] == other.key[..]);
 }
 
