@@ -25,10 +25,16 @@ const MARK: Mark<'_> = Mark {
 /// The entries of all tables by their names.
 type Entries = BTreeMap<(String, Vec<u8>), Vec<u8>>;
 
+const ROUNDS: u64 = 6;
+
 /// Returns a file with every kind of page, after several rounds of updates and deletions.
 fn filled() -> (Vec<u8>, Entries) {
+    after_rounds(ROUNDS)
+}
+
+fn after_rounds(rounds: u64) -> (Vec<u8>, Entries) {
     let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::new());
-    for round in 0..6 {
+    for round in 0..rounds {
         let store = Store::open(
             Arc::clone(&folder),
             Options::default().packed_tables(|name| name == "node"),
@@ -163,6 +169,23 @@ fn is_reported(salvaged: &Salvaged, (table, key): &(String, Vec<u8>)) -> bool {
         })
 }
 
+/// Returns whether the report covers all differences between two states.
+fn explains(salvaged: &Salvaged, found: &Entries, expected: &Entries) -> bool {
+    let lost = expected.keys().filter(|place| !found.contains_key(*place));
+    let unreported = lost.filter(|place| !is_reported(salvaged, place)).count();
+    salvaged.is_uncertain
+        || (salvaged.orphaned_rows > 0 || unreported <= salvaged.damaged.len())
+            && found
+                .iter()
+                .all(|(place, value)| expected.get(place) == Some(value))
+}
+
+/// Returns whether the entries are those of an earlier commit, and the report says that the last writes may be lost.
+fn is_reported_rollback(salvaged: &Salvaged, found: &Entries) -> bool {
+    salvaged.lacks_wal
+        && (1..ROUNDS).any(|rounds| explains(salvaged, found, &after_rounds(rounds).1))
+}
+
 type Damage = fn(&mut [u8]);
 
 const DAMAGES: [(&str, Damage); 3] = [
@@ -269,12 +292,24 @@ fn an_unsalvageable_file_is_left_unchanged() {
     assert_eq!(read(&folder), bytes);
 }
 
+#[test]
+fn a_file_without_its_header_and_its_end_is_reported_as_outdated() {
+    let (mut bytes, expected) = filled();
+    bytes[..4_096].fill(0);
+    bytes.truncate(bytes.len() * 63 / 100);
+    let (salvaged, found) = salvaged(&bytes);
+    assert!(salvaged.lacks_wal);
+    assert!(explains(&salvaged, &found, &expected) || is_reported_rollback(&salvaged, &found));
+}
+
 /// A lost write leaves a page that is intact but stale.
 #[test]
 fn rows_of_a_stale_page_are_uncertain() {
     let (bytes, expected) = filled();
     let page_map = page_map(&bytes);
-    let leaf = page_map.iter().rfind(|place| place.kind == "leaf").unwrap();
+    // The rows of a node-local table are derived, and do not count.
+    let mut leaves = page_map.iter().filter(|place| place.kind == "leaf");
+    let leaf = leaves.nth(1).unwrap();
     let mut damaged = bytes;
     // Flip a header bit that no row checksum covers.
     damaged[leaf.offset + 1] ^= 1;
@@ -314,18 +349,13 @@ proptest! {
             Ok(salvaged) => {
                 let found = entries(&folder);
                 prop_assert_eq!(salvaged.entries, found.len() as u64);
-                let lost = FILLED.1.keys().filter(|place| !found.contains_key(*place));
-                let unreported = lost.filter(|place| !is_reported(&salvaged, place)).count();
-                let may_be_unreported = salvaged.is_uncertain || salvaged.orphaned_rows > 0;
+                // Without its header and its end, a file may have no trace of its last commits.
                 prop_assert!(
-                    may_be_unreported || unreported <= salvaged.damaged.len(),
-                    "{}",
-                    unreported
+                    explains(&salvaged, &found, &FILLED.1)
+                        || length.is_some() && is_reported_rollback(&salvaged, &found),
+                    "{:?}",
+                    salvaged
                 );
-                for (place, value) in found {
-                    let is_of_now = FILLED.1.get(&place) == Some(&value);
-                    prop_assert!(is_of_now || salvaged.is_uncertain, "{:?}", place);
-                }
             }
             Err(Error::Lost { .. }) => prop_assert_eq!(read(&folder), damaged),
             Err(error) => prop_assert!(false, "{}", error),
