@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bonsaidb_collections::{IteratorExt, LiteMap, sort_by_key};
+use bonsaidb_collections::{IteratorExt, LiteMap};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::reference_field::{ForeignKey, OnDelete};
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
@@ -134,7 +134,7 @@ impl Constraints {
             .rules(name)
             .and_then(|rules| rules.members.as_ref())
         {
-            sort_by_key(&mut this.incoming, |link| link.source() != members);
+            this.incoming.sort_by_key(|link| link.source() != members);
         }
         let has_links = !this.outgoing.is_empty() || !this.incoming.is_empty();
         (has_links || schematic.expiry_index(name).is_some()).then_some(this)

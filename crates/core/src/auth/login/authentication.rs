@@ -1,6 +1,6 @@
 //! Authentication methods and credentials: passwords and tokens.
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::auth::statements::Action;
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
@@ -18,7 +18,7 @@ pub enum AuthenticationMethod {
 
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
 mod credentials {
-    use super::{Deserialize, Serialize};
+    use super::Serialize;
     use crate::auth::login::SensitiveString;
     #[cfg(feature = "token-authentication")]
     use crate::auth::login::challenge::request_hash;
@@ -31,7 +31,7 @@ mod credentials {
 
     /// Credentials, or one step of a challenge-response login.
     #[derive(Clone, Debug, Serialize)]
-    #[cfg_attr(feature = "protocol", derive(Deserialize))]
+    #[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
     #[must_use]
     pub enum Authentication {
         /// Starts a token login. The response is a session that holds a challenge.
@@ -94,7 +94,7 @@ mod credentials {
     /// The challenge-response algorithm that proves a token's secret without sending it.
     #[cfg(feature = "token-authentication")]
     #[derive(Hash, Eq, PartialEq, Clone, Copy, Debug, Serialize)]
-    #[cfg_attr(feature = "protocol", derive(Deserialize))]
+    #[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
     #[non_exhaustive]
     pub enum TokenChallengeAlgorithm {
         /// A keyed hash of the challenge by BLAKE3.
