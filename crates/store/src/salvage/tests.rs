@@ -294,12 +294,14 @@ fn an_unsalvageable_file_is_left_unchanged() {
 
 #[test]
 fn a_file_without_its_header_and_its_end_is_reported_as_outdated() {
-    let (mut bytes, expected) = filled();
-    bytes[..4_096].fill(0);
-    bytes.truncate(bytes.len() * 63 / 100);
-    let (salvaged, found) = salvaged(&bytes);
-    assert!(salvaged.lacks_wal);
-    assert!(explains(&salvaged, &found, &expected) || is_reported_rollback(&salvaged, &found));
+    // The flags of a clean close, in the first 64 bytes, made an earlier commit pass for the last one.
+    for kept in [0, 64] {
+        let (mut bytes, expected) = filled();
+        bytes[kept..8_192].fill(0); // The second block has a trace of the last commit.
+        bytes.truncate(bytes.len() * 63 / 100);
+        let (salvaged, found) = salvaged(&bytes);
+        assert!(explains(&salvaged, &found, &expected) || is_reported_rollback(&salvaged, &found));
+    }
 }
 
 /// A lost write leaves a page that is intact but stale.
