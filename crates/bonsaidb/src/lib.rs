@@ -105,7 +105,6 @@
 //! | `compression` | LZ4 for stored values |
 //! | `encryption` | encryption at rest |
 //! | `password-hashing`, `token-authentication` | logins by password, and by token |
-//! | `protocol` | `Deserialize` for `Transaction`, `Error`, and the other types that only a server or a client receives, and `Database::with_token`. `local`, `async`, `json` and the network features include it |
 //! | `instrument` | a `tracing` span, at the level `TRACE`, around each operation of `local`, with the database in the field `db.namespace` |
 //! | `json` | parsing a [`Filter`](core::find::Filter) from text, and `maintenance::inspect`. `http` includes it |
 //! | `uuid`, `jiff`, `time`, `chrono`, `rust_decimal` | the types of these crates as keys; `uuid` also generates ids |

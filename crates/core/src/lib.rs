@@ -16,8 +16,6 @@
 //! | handle failures | [`Error`] |
 //!
 //! The modules [`actionable`], [`circulate`], [`limits`] and [`networking`], and the macros, are there for programs of BonsaiDb 0.5.
-// The feature gates entry points, and not each helper.
-#![cfg_attr(not(feature = "protocol"), allow(dead_code, unused_imports))]
 
 // The folders, each of which depends only on those above it in this list. `Cargo.toml` has the exact order.
 //

@@ -5,8 +5,7 @@
 //! that leads, but not where the others are: it asks its cluster through [`ClusterHooks`].
 //!
 //! This crate is internal and has no stable API. Programs use `bonsaidb-local`, which re-exports its error and configuration types.
-// The feature gates entry points, and not each helper.
-#![cfg_attr(not(feature = "protocol"), allow(dead_code, unused_imports))]
+
 // Nearly every function fails with the errors of the store, and no caller is outside of this workspace.
 #![allow(clippy::missing_errors_doc)]
 // These docs are for contributors, who read them with the private items.

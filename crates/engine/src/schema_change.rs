@@ -3,11 +3,10 @@
 use std::fmt::{self, Display};
 
 use bonsaidb_core::schema::{CollectionName, ViewName};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A difference between the schema of a program and its database. It displays as a message with the remedy, if there is one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct SchemaChange {
     /// The collection, unless the change is about the whole database.
@@ -22,8 +21,7 @@ pub struct SchemaChange {
 }
 
 /// The subject of a [`SchemaChange`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum SchemaChangeKind {
     /// The schema lacks a collection that has documents. They stay on disk.
@@ -67,8 +65,7 @@ pub enum SchemaChangeKind {
 }
 
 /// The effect of a [`SchemaChange`], from the most to the least serious.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Consequence {
     /// The database does not open, because the program would misread or delete documents without an error.

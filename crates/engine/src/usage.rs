@@ -5,7 +5,7 @@
 //! 3. Backups and the history have the payer in front of the contents, so a restore counts the documents again.
 
 use bonsaidb_store::{Read, Snapshot, counters};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::Result;
 use crate::tables::{ABSENT, META_TABLE, read_row, replicated_table};
@@ -17,8 +17,7 @@ const MARKER: [u8; 12] = *b"\xf7\x1c\x9b\x52\xe4\x0d\xa6\x38\xc1\x7f\x65\xd3";
 const NO_PAYER: u64 = u64::MAX;
 
 /// The limits of each end user in one database.
-#[derive(Clone, Copy, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Limits {
     /// The bytes of all ids and contents, before compression.
     pub stored_bytes: u64,
@@ -31,8 +30,7 @@ pub struct Limits {
 }
 
 /// The end user who pays for a write.
-#[derive(Clone, Copy, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Quota {
     /// The id of the user. All anonymous clients share 0.
     pub user: u64,

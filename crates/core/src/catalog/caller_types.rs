@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use bonsaidb_collections::IteratorExt;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::{CollectionDefinition, Schematic};
@@ -19,8 +19,7 @@ const PART_BYTES: usize = 10;
 const PATH_BYTES_MAX: usize = 4 << 10;
 
 /// The types of a client, or of another node. They grant nothing, and are not stored. A caller without types has none.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct CallerTypes {
     /// The type of each collection that the caller knows.
     pub collections: BTreeMap<CollectionName, Arc<DocumentType>>,
@@ -107,7 +106,6 @@ impl CallerTypes {
     /// # Errors
     ///
     /// [`Error::LimitExceeded`].
-    #[cfg(feature = "protocol")]
     pub fn encode(&self) -> Result<Vec<u8>> {
         let description = serialization::to_vec(self).map_err(Error::limit_exceeded)?;
         check_size(description.len()).map(|()| description)
@@ -118,7 +116,6 @@ impl CallerTypes {
     /// # Errors
     ///
     /// [`Error::LimitExceeded`], [`Error::Protocol`].
-    #[cfg(feature = "protocol")]
     pub fn decode(description: &[u8]) -> Result<(Self, usize)> {
         check_size(description.len())?;
         let types = serialization::from_slice::<Self>(description).map_err(Error::protocol)?;

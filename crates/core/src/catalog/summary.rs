@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bonsaidb_collections::IteratorExt;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::catalog::search::SearchDefinition;
 use crate::catalog::{Schematic, ViewUpdatePolicy};
@@ -11,8 +11,7 @@ use crate::value::key::KeyDescription;
 use crate::value::names::{CollectionName, SchemaName, ViewName};
 
 /// A summary of a schema.
-#[derive(Debug, Eq, PartialEq, Clone, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
 pub struct SchemaSummary {
     /// The name of the schema.
     pub name: SchemaName,
@@ -54,8 +53,7 @@ impl From<&Schematic> for SchemaSummary {
 }
 
 /// A summary of a collection.
-#[derive(Debug, Eq, PartialEq, Clone, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
 pub struct CollectionSummary {
     /// The name of the collection.
     pub name: CollectionName,
@@ -80,8 +78,7 @@ impl CollectionSummary {
 }
 
 /// A summary of a view.
-#[derive(Debug, Eq, PartialEq, Clone, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
 pub struct ViewSummary {
     /// The name of the view.
     pub name: ViewName,
@@ -105,8 +102,7 @@ impl From<&dyn super::Serialized> for ViewSummary {
 }
 
 /// A database of a storage.
-#[derive(Debug, Clone, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Debug, Clone, Eq, PartialEq, Serialize, Deserialize)]
 pub struct Database {
     /// The name of the database.
     pub name: String,

@@ -3,7 +3,7 @@
 
 use std::fmt::{self, Debug, Display};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The point at which a view's index is updated. A unique view refuses a second document with the same key, in any
 /// transaction:
@@ -43,8 +43,7 @@ use serde::Serialize;
 /// # Ok(())
 /// # }
 /// ```
-#[derive(Debug, Copy, Clone, Eq, PartialEq, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Debug, Copy, Clone, Eq, PartialEq, Default, Serialize, Deserialize)]
 pub enum ViewUpdatePolicy {
     /// On the next query.
     #[default]

@@ -2,15 +2,14 @@
 
 use std::fmt::{self, Display};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::error::display;
 use crate::value::document::DocumentId;
 use crate::value::names::CollectionName;
 
 /// A reference that a transaction would leave without its target. An id is `None` if the session may not get that document.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BrokenReference {
     /// The collection of the referring document.
     pub collection: CollectionName,

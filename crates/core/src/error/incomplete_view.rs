@@ -3,7 +3,7 @@
 use std::fmt::{self, Display};
 
 use bonsaidb_collections::IteratorExt;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::display;
 use crate::value::document::DocumentId;
@@ -13,8 +13,7 @@ use crate::value::names::ViewName;
 const SHOWN_MAX: usize = 10;
 
 /// The documents that a view could not index: they are damaged, do not decode as the collection's type, or emit too long a key.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct IncompleteView {
     /// The view.
     pub view: ViewName,

@@ -15,7 +15,7 @@ mod unique_violation;
 use std::fmt::Display;
 use std::time::Duration;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 pub use self::broken_reference::BrokenReference;
 pub use self::incomplete_view::IncompleteView;
@@ -34,8 +34,7 @@ use crate::value::names::{ApiName, CollectionName, InvalidNameError, SchemaName,
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// An error of an operation on a connection. Each message names the thing at fault.
-#[derive(Clone, Debug, Serialize, thiserror::Error)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Error {
     /// A database was opened as one schema, but holds another.
     #[error(
@@ -304,8 +303,7 @@ pub enum Error {
 }
 
 /// The class of an [`Error::Storage`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum StorageErrorKind {
     /// A read, write or sync failed. After a failed commit, the storage refuses writes until it is reopened.

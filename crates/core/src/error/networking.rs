@@ -1,13 +1,12 @@
 //! The version of the client-server protocol, and the error type for timeouts and lost connections.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The version of the client-server protocol. The handshake rejects other versions.
 pub const CURRENT_PROTOCOL_VERSION: &str = "bonsaidb.10";
 
 /// A transport-level failure.
-#[derive(Clone, Debug, Serialize, thiserror::Error)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Error {
     /// The response does not match the request.
     #[error("the server sent an unexpected response: {0}")]

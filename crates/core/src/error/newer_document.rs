@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Display};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::error::display;
 use crate::value::document::DocumentId;
@@ -16,8 +16,7 @@ use crate::value::names::CollectionName;
 ///   A `None` is no loss.
 /// - It replaces a variant that its `#[serde(other)]` has captured, or a field that the newer release has renamed.
 /// - It changes the variant of a flattened enum, beside a field that may belong to the former variant.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewerDocument {
     /// The collection of the document.
     pub collection: CollectionName,

@@ -2,13 +2,12 @@
 
 use std::fmt::{self, Display};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::value::names::CollectionName;
 
 /// The reason why a validator refuses a document. [`Error::refused`](crate::Error::refused) makes one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refusal {
     /// The collection of the document, which the database fills in.
     pub collection: Option<CollectionName>,

@@ -2,15 +2,14 @@
 
 use std::fmt::{self, Display};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::display;
 use crate::value::document::DocumentId;
 use crate::value::names::CollectionName;
 
 /// The failure of a [step](crate::transaction::Steps). A session learns neither its document nor its cause.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepFailure {
     /// The database.
     pub database: String,

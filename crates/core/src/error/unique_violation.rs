@@ -42,8 +42,7 @@ fn document(header: &Header) -> String {
 }
 
 /// The fields of a [`ViewName`], and one more.
-#[derive(Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Serialize, Deserialize)]
 struct ViolatedView {
     collection: CollectionName,
     name: Name,
@@ -60,7 +59,6 @@ pub(super) fn serialize<S: Serializer>(view: &ViewName, serializer: S) -> Result
     view.serialize(serializer)
 }
 
-#[cfg(feature = "protocol")]
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<ViewName, D::Error> {

@@ -1,14 +1,13 @@
 //! The options that accompany each database request: the read consistency level, the read-your-writes log position
 //! (*bookmark*), and the idempotency token.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::request::write::WriteToken;
 use crate::request::{Bookmark, ReadLevel};
 
 /// The options that accompany a [`Request`](super::Request) through the layers.
-#[derive(Clone, Copy, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct RequestContext {
     /// The read level; `None` is the default of the cluster's mode.
     pub level: Option<ReadLevel>,

@@ -5,7 +5,7 @@
 #![deny(clippy::wildcard_enum_match_arm)]
 
 use arc_bytes::serde::Bytes;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::change::ChangeRequest;
 use super::{Effect, Needs, Resource};
@@ -27,8 +27,7 @@ use crate::value::names::CollectionName;
 /// An operation on a database. Each variant names the [`Response`](super::Response) that it gets.
 ///
 /// The order of the variants is part of the protocol: new ones go to the end.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Request {
     /// Applies all changes of documents and key-value entries, or none: `Applied`.
     Write(Write),
@@ -69,8 +68,7 @@ pub enum Request {
 }
 
 /// The part of a database that [`Request::Compact`] names.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum CompactionTarget {
     /// The whole database.
     Database,

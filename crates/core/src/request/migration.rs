@@ -4,15 +4,14 @@
 
 use std::collections::BTreeSet;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::Error;
 use crate::value::document::DocumentId;
 use crate::value::names::CollectionName;
 
 /// The request to migrate the next batch of documents. It may be repeated.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MigrationStep {
     /// The collection.
     pub collection: CollectionName,
@@ -25,8 +24,7 @@ pub struct MigrationStep {
 }
 
 /// The progress of a migration in one shard. The default is its beginning.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct MigrationPosition {
     /// The last document that was examined.
     pub after: Option<DocumentId>,
@@ -37,8 +35,7 @@ pub struct MigrationPosition {
 }
 
 /// The result of a [`MigrationStep`].
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct MigratedBatch {
     /// The number of rewritten documents.
     pub converted: u64,

@@ -1,7 +1,7 @@
 //! [`Response`]: the enum of the results of all database requests, such as documents, index entries and counts, with
 //! conversions to and from each type.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::catalog::{Database, SchemaSummary};
 use crate::request::change::Change;
@@ -21,8 +21,7 @@ macro_rules! responses {
         /// The result of a request. Each variant holds another type, and converts from it by `From` and to it by `TryFrom`.
         ///
         /// The order of the variants is part of the protocol: new ones go to the end.
-        #[derive(Debug, Serialize)]
-        #[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+        #[derive(Debug, Serialize, Deserialize)]
         pub enum Response {
             $($(#[$docs])* $variant($value),)*
         }

@@ -3,7 +3,7 @@
 // A new variant must be classified by each method.
 #![deny(clippy::wildcard_enum_match_arm)]
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{Effect, Needs, Resource};
 use crate::auth::builtin::ServerAction;
@@ -17,8 +17,7 @@ type Named = NamedReference<'static, u64>;
 /// An operation on a storage. It runs on the node that receives it, as requests to the database `_admin`.
 ///
 /// Its [`Response`](super::Response) is `Done`, unless the variant names another. New variants go to the end.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum StorageRequest {
     /// Creates a database.
     CreateDatabase {

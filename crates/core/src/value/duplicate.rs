@@ -2,11 +2,10 @@
 //!
 //! BonsaiDb 0.5 prescribes the fields of that error, and none has room for these. So the private part of the view's `Name` carries them.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A key that two documents have in a unique view.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Duplicate {
     /// The fields of an `#[index]`, as in `team, title`. Empty for a hand-written view.
     pub fields: String,
@@ -19,8 +18,7 @@ pub struct Duplicate {
 }
 
 /// The two documents of a [`Duplicate`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum KeyHolders {
     /// A write gives one the key that the other has already.
     WrittenAndStored,

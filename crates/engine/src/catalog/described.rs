@@ -11,7 +11,7 @@ use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::view::{self, ViewUpdatePolicy, map};
 use bonsaidb_core::schema::{CollectionName, SchemaName, Schematic, ViewName};
 use bonsaidb_store::Snapshot;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::description::Description;
 use super::step_records::StepRecords;
@@ -23,8 +23,7 @@ use crate::views::stored_views;
 const POT: &str = "pot";
 
 /// The stored descriptions of a database. They can be sent as JSON.
-#[derive(Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct DescribedSchema {
     name: SchemaName,
     collections: Vec<(
@@ -105,8 +104,7 @@ fn format(description: Option<&Description>) -> Option<&'static str> {
 }
 
 /// A view without its functions.
-#[derive(Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Debug, Serialize, Deserialize)]
 struct View {
     name: ViewName,
     description: Option<Description>,

@@ -6,7 +6,7 @@ use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::Snapshot;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::description::Description;
 use super::step_records::StepRecords;
@@ -16,8 +16,7 @@ use crate::tables::{META_TABLE, has_rows, replicated_table, stored_collections, 
 use crate::views::stored_views;
 
 /// The input of the [comparison](super::comparison::compare) with a schema.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct StoredSchema {
     /// The collections, also those that the last program lacked.
     pub collections: Vec<StoredCollection>,
@@ -28,8 +27,7 @@ pub struct StoredSchema {
 }
 
 /// A collection of a [`StoredSchema`].
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct StoredCollection {
     /// The name.
     pub name: CollectionName,
@@ -46,8 +44,7 @@ pub struct StoredCollection {
 }
 
 /// What an index was built for. It is rebuilt if that changes.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum IndexIdentity {
     /// A view, with its version, and whether it [derives](crate::documents::replaced::derives_keys) the former keys of a document.
     View(u64, ViewUpdatePolicy, bool, Option<Description>),

@@ -8,7 +8,7 @@
 use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_store::{Direction, Plan, Read, Snapshot, TableId, continue_if};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::record::damaged;
 use crate::tables::{ABSENT, META_TABLE, replicated_table};
@@ -18,8 +18,7 @@ use crate::{Error, Result};
 pub(super) const PREFIX: &[u8] = b"gap/";
 
 /// A jump of the transaction ids. Both ends are valid positions, and stand for the same state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
     /// The id of the transaction before the gap.
     pub last: u64,

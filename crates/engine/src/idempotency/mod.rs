@@ -8,14 +8,9 @@
 //!
 //! The [`Effect`](bonsaidb_core::internal::request::Effect) of a request selects the tier.
 
-#[cfg(feature = "protocol")]
 mod checksum;
 mod memory;
 mod table;
-#[cfg(feature = "protocol")]
-mod write;
-#[cfg(not(feature = "protocol"))]
-#[path = "disabled.rs"]
 mod write;
 
 use bonsaidb_core::internal::request::write::WriteToken;

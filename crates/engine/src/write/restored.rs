@@ -8,7 +8,7 @@ use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_core::transaction::{Command, Operation};
 use bonsaidb_store::{Plan, Snapshot};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::catalog::description::raise_version;
 use crate::catalog::step_records::StepRecords;
@@ -18,8 +18,7 @@ use crate::tables::{META_TABLE, id_keys, read_row};
 use crate::{Result, cascades};
 
 /// The extra state in a restore's transaction.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Restored {
     /// The revision number of each operation's document.
     pub revisions: Vec<u32>,
@@ -109,8 +108,7 @@ pub(super) fn record_versions(
 }
 
 /// The [rows](id_keys) from which a collection assigns ids. With them, the ids of deleted documents stay used.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IdCounters {
     collection: CollectionName,
     /// The type of the ids.

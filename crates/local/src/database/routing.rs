@@ -38,7 +38,6 @@ impl Database {
     /// The transaction fails if the token's slot has had a greater number, or the token was used for other operations. Outside of a
     /// cluster, a failed transaction is not recorded, so its retry may succeed.
     #[must_use]
-    #[cfg(feature = "protocol")]
     pub fn with_token(&self, token: WriteToken) -> Self {
         self.clone().with_context(RequestContext {
             token: Some(token),

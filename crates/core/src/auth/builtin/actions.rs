@@ -1,7 +1,7 @@
 //! The built-in actions of permissions. An action's name is the path of its variants, such as `Database.Document.Get`.
 //! The names are stable, since stored statements refer to them.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 #[cfg(doc)]
 use super::*;
@@ -9,8 +9,7 @@ use crate::auth::login::AuthenticationMethod;
 use crate::auth::statements::Action;
 
 /// Any built-in action.
-#[derive(Action, Serialize, Clone, Copy, Debug)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 pub enum BonsaiAction {
     /// An action on the storage or server.
     Server(ServerAction),
@@ -19,8 +18,7 @@ pub enum BonsaiAction {
 }
 
 /// An action on a storage or server as a whole.
-#[derive(Action, Serialize, Clone, Copy, Debug)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 pub enum ServerAction {
     /// Connecting over a network. Checked against [`bonsaidb_resource_name`].
     Connect,
@@ -50,8 +48,7 @@ pub enum ServerAction {
 }
 
 /// An action on a database.
-#[derive(Action, Serialize, Clone, Copy, Debug)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 pub enum DatabaseAction {
     /// Compacting files. Checked against [`database_resource_name`], [`collection_resource_name`] or
     /// [`kv_resource_name`], whatever is compacted.
@@ -69,8 +66,7 @@ pub enum DatabaseAction {
 }
 
 /// An action on documents.
-#[derive(Action, Serialize, Clone, Copy, Debug)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 pub enum DocumentAction {
     /// Reading a document, or checking its revision. Checked against [`document_resource_name`].
     Get,
@@ -91,8 +87,7 @@ pub enum DocumentAction {
 }
 
 /// An action on a view. Checked against [`view_resource_name`].
-#[derive(Action, Serialize, Clone, Copy, Debug)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 pub enum ViewAction {
     /// Querying mappings.
     Query,
@@ -103,8 +98,7 @@ pub enum ViewAction {
 }
 
 /// An action on the log of executed transactions. Checked against [`database_resource_name`].
-#[derive(Action, Serialize, Clone, Copy, Debug)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 pub enum TransactionAction {
     /// Listing executed transactions.
     ListExecuted,
@@ -113,8 +107,7 @@ pub enum TransactionAction {
 }
 
 /// A pub/sub action.
-#[derive(Action, Serialize, Clone, Copy, Debug)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 pub enum PubSubAction {
     /// Creating a subscriber. Checked against [`database_resource_name`].
     CreateSuscriber,
@@ -127,8 +120,7 @@ pub enum PubSubAction {
 }
 
 /// An action on the key-value store.
-#[derive(Action, Serialize, Clone, Copy, Debug)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 pub enum KeyValueAction {
     /// Reading or writing a key. Checked against [`keyvalue_key_resource_name`].
     ExecuteOperation,
@@ -149,8 +141,7 @@ pub enum KeyValueAction {
 /// Access rules grant both for the documents that they allow, but not to a session that bypasses them. The built-in
 /// collections need neither, nor does one that is encrypted only by the storage's default key. Backups and restores of
 /// an encrypted database assume the master key for a collection that the schema lacks.
-#[derive(Action, Serialize, Clone, Copy, Debug)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 pub enum EncryptionKeyAction {
     /// Encrypting with the key.
     Encrypt,

@@ -1,14 +1,13 @@
 //! Authentication methods and credentials: passwords and tokens.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::auth::statements::Action;
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
 pub use credentials::*;
 
 /// A method of authentication.
-#[derive(Action, Clone, Copy, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Action, Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum AuthenticationMethod {
     /// With a token.
     Token,
@@ -18,7 +17,7 @@ pub enum AuthenticationMethod {
 
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
 mod credentials {
-    use super::Serialize;
+    use super::{Deserialize, Serialize};
     use crate::auth::login::SensitiveString;
     #[cfg(feature = "token-authentication")]
     use crate::auth::login::challenge::request_hash;
@@ -30,8 +29,7 @@ mod credentials {
     use arc_bytes::serde::Bytes;
 
     /// Credentials, or one step of a challenge-response login.
-    #[derive(Clone, Debug, Serialize)]
-    #[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+    #[derive(Clone, Debug, Serialize, Deserialize)]
     #[must_use]
     pub enum Authentication {
         /// Starts a token login. The response is a session that holds a challenge.
@@ -93,8 +91,7 @@ mod credentials {
 
     /// The challenge-response algorithm that proves a token's secret without sending it.
     #[cfg(feature = "token-authentication")]
-    #[derive(Hash, Eq, PartialEq, Clone, Copy, Debug, Serialize)]
-    #[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+    #[derive(Hash, Eq, PartialEq, Clone, Copy, Debug, Serialize, Deserialize)]
     #[non_exhaustive]
     pub enum TokenChallengeAlgorithm {
         /// A keyed hash of the challenge by BLAKE3.

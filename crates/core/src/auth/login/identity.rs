@@ -6,8 +6,7 @@ use crate::Result;
 use crate::value::document::{Nameable, NamedReference};
 
 /// An authenticated user or role. Identities are equal if kind and id are.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Identity {
     /// A user.
@@ -38,8 +37,7 @@ impl Identity {
 crate::support::by_key::eq_by!([] Identity, |this| this.key());
 
 /// A user or role by name, id or document.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum IdentityReference<'name> {
     /// A user.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bonsaidb_collections::IteratorExt;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::auth::login::Identity;
 #[cfg(feature = "token-authentication")]
@@ -15,14 +15,12 @@ use crate::value::names::ADMIN_DATABASE_NAME;
 use crate::{Error, Result};
 
 /// The id of a session, unique within a running storage.
-#[derive(Default, Clone, Copy, Eq, PartialEq, Hash, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Default, Clone, Copy, Eq, PartialEq, Hash, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct SessionId(pub u64);
 
 /// The identity and the permissions of a connection. Sessions are equal if their identities are.
-#[derive(Default, Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Default, Clone, Debug, Serialize, Deserialize)]
 #[must_use]
 pub struct Session {
     /// The id, if the storage keeps this session.
@@ -34,8 +32,7 @@ pub struct Session {
 }
 
 /// The authentication state of a session.
-#[derive(Default, Hash, Eq, PartialEq, Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Default, Hash, Eq, PartialEq, Clone, Debug, Serialize, Deserialize)]
 pub enum SessionAuthentication {
     /// Anonymous.
     #[default]

@@ -1,6 +1,6 @@
 //! Records of committed transactions: the ids of the documents and key-value entries that they changed.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::value::document::DocumentId;
 use crate::value::names::CollectionName;
@@ -32,8 +32,7 @@ use crate::value::names::CollectionName;
 /// # Ok(())
 /// # }
 /// ```
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Executed {
     /// The id. Ids increase with each transaction, and may have gaps.
     pub id: u64,
@@ -42,8 +41,7 @@ pub struct Executed {
 }
 
 /// The changes of one transaction.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Changes {
     /// Documents.
     Documents(DocumentChanges),
@@ -70,8 +68,7 @@ impl Changes {
 }
 
 /// The documents a transaction changed, in the order of its operations.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct DocumentChanges {
     /// The distinct collections, in the order of their first use.
     pub collections: Vec<CollectionName>,
@@ -164,8 +161,7 @@ impl IntoIterator for DocumentChanges {
 }
 
 /// One changed document.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ChangedDocument {
     /// The position of its collection in [`DocumentChanges::collections`].
     pub collection: u16,
@@ -176,8 +172,7 @@ pub struct ChangedDocument {
 }
 
 /// One changed key of the key-value store.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ChangedKey {
     /// The namespace of the key.
     pub namespace: Option<String>,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bonsaidb_collections::{IteratorExt, sort};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::auth::builtin::{DatabaseAction, DocumentAction, TransactionAction};
 use crate::expr::syntax::{Filter, Joined, Relation, limits};
@@ -14,8 +14,7 @@ use crate::value::names::CollectionName;
 /// A request for the *position* of a subject: a number that differs after each change of it.
 ///
 /// It is answered as soon as the position is not `after`, or when `wait` is over.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ChangeRequest {
     /// The data of interest.
     pub subject: Subject,
@@ -29,8 +28,7 @@ pub struct ChangeRequest {
 ///
 /// The position of the first two is a transaction id. That of the others is an opaque *version*, which may also differ without
 /// a change, as after a restart, or after a minute without a request.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Subject {
     /// The whole database. Its position is the id of the newest transaction, or 0 if there has been none.
     Database,
@@ -53,8 +51,7 @@ pub enum Subject {
 }
 
 /// The documents of a collection that match a filter.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Matching {
     /// The collection.
     pub collection: CollectionName,

@@ -1,14 +1,13 @@
 //! `Change`: the answer to a reader of changes, and the errors of a feed that cannot continue.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::Error;
 use crate::request::change::{Changes, Executed};
 use crate::value::names::CollectionName;
 
 /// The change of a [`Subject`](super::Subject) since the position of a request.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Change {
     /// The position for the next request.
     pub position: u64,
@@ -19,8 +18,7 @@ pub struct Change {
 }
 
 /// The reason why the transaction log does not continue from an id. [`ChangesError`] describes each.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Discontinuity {
     /// The next transactions are trimmed. This is the oldest retained id.
     Trimmed(u64),

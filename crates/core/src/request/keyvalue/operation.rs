@@ -2,15 +2,14 @@
 
 use std::time::Duration;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::request::keyvalue::{Numeric, Value};
 use crate::value::key::timestamp::Timestamp;
 use crate::{Error, Result};
 
 /// One atomic operation on one key.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct KeyOperation {
     /// The namespace of the key. The empty one is the same as none.
     pub namespace: Option<String>,
@@ -21,8 +20,7 @@ pub struct KeyOperation {
 }
 
 /// A command on one key.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
     /// Sets the value.
     Set(SetCommand),
@@ -53,8 +51,7 @@ pub enum Command {
 }
 
 /// The arguments of [`Command::Set`].
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SetCommand {
     /// The value.
     pub value: Value,
@@ -91,8 +88,7 @@ impl SetCommand {
 }
 
 /// A condition for setting a key.
-#[derive(Clone, Copy, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum KeyCheck {
     /// Only if the key has a value.
     OnlyIfPresent,
@@ -101,8 +97,7 @@ pub enum KeyCheck {
 }
 
 /// The result of a key-value operation.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Output {
     /// The effect on the key.
     Status(KeyStatus),
@@ -111,8 +106,7 @@ pub enum Output {
 }
 
 /// The effect of an operation on its key.
-#[derive(Copy, Clone, Debug, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Copy, Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
 pub enum KeyStatus {
     /// The key was created.
     Inserted,

@@ -1,10 +1,9 @@
 //! The request that lists the keys of the key-value store by prefix.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The parameters of a key listing.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct KeyRange {
     /// The namespace of the keys.
     pub namespace: Option<String>,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::request::keyvalue::{Command, KeyCheck, KeyOperation, Numeric, SetCommand, Value};
 use crate::request::write::OperationResult;
@@ -29,8 +29,7 @@ use crate::request::write::OperationResult;
 ///     Ok(database.execute_key_transaction(sale)?.is_some())
 /// }
 /// ```
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[must_use]
 pub struct KeyTransaction {
     /// The namespace of the keys that are added from now on.
@@ -42,8 +41,7 @@ pub struct KeyTransaction {
 }
 
 /// The value that a key must have.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct KeyCondition {
     /// The namespace of the key.
     pub namespace: Option<String>,
@@ -54,8 +52,7 @@ pub struct KeyCondition {
 }
 
 /// The results of a transaction on documents and key-value entries.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct AppliedWithKeys {
     /// A result for each operation on documents.
     pub documents: Vec<OperationResult>,

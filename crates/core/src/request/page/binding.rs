@@ -7,7 +7,7 @@
 use std::hash::{Hash, Hasher};
 use std::mem::discriminant;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::catalog::{Schematic, Serialized};
 use crate::expr::evaluate::Column;
@@ -16,8 +16,7 @@ use crate::request::query::{Query, SerializedQueryKey, ViewQuery};
 use crate::value::names::CollectionName;
 
 /// The hash of a query. It detects mistakes, and is no protection against forgery.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Binding(pub(super) u32);
 
 impl Binding {

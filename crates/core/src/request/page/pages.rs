@@ -8,7 +8,7 @@ use arc_bytes::serde::Bytes;
 use async_trait::async_trait;
 use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{Binding, SnapshotId};
 use crate::request::query::include::Included;
@@ -21,8 +21,7 @@ use crate::value::names::CollectionName;
 use crate::{Error, Result};
 
 /// The target of a paged read.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Selection {
     /// Mappings of a view.
     Mappings {
@@ -101,8 +100,7 @@ impl Selection {
 }
 
 /// A batch of the selected documents or mappings.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Page {
     /// The mappings, if a view was queried.
     pub mappings: Vec<Serialized>,
@@ -132,8 +130,7 @@ pub struct Page {
 }
 
 /// A document that was selected, and cannot be read because the file is damaged.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct DamagedDocument {
     /// Its id.
     pub id: DocumentId,

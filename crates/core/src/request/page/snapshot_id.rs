@@ -2,15 +2,14 @@
 
 use std::fmt::{self, Display};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::support::hex;
 
 /// The state of a database from which a page was read. The next page needs that state in its history.
 ///
 /// It has one opaque number for each shard. Its text has 16 or 32 hexadecimal digits for each, joined by `-`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotId {
     /// Apart from the others, so that a database without shards allocates nothing.
     first: u128,

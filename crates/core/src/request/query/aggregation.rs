@@ -1,12 +1,11 @@
 //! `Aggregation`: the grouping and the aggregate functions of a query.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::expr::syntax::{Aggregate, Filter, JoinVisitor, Joined, Order, Path, limits};
 
 /// The aggregates of the documents that a query selects.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Aggregation {
     /// The values that form the groups. Without any, there is exactly one group.
     #[serde(deserialize_with = "limits::paths")]
@@ -21,8 +20,7 @@ pub struct Aggregation {
 }
 
 /// A query of groups, whose paths name their keys and aggregates.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct GroupSelection {
     /// The condition on a group.
     pub having: Filter,

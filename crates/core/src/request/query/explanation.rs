@@ -2,13 +2,12 @@
 
 use std::fmt::{self, Display};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::value::names::ViewName;
 
 /// The plan of an executed query, and its counters. It displays as several lines of text, whose wording may change.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Explanation {
     /// The steps of the plan, in the order of their execution.
@@ -30,8 +29,7 @@ pub struct Explanation {
 }
 
 /// The way in which a query orders its result, from the cheapest to the costliest.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SortMethod {
     /// The rows are read in order, or need none.
     #[default]

@@ -1,7 +1,7 @@
 //! The untyped form of `include` (eager loading): the documents that are related to the rows of a page.
 
 use bonsaidb_collections::IteratorExt;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::catalog::Schematic;
 use crate::expr::evaluate::{Column, Evaluator, element_keys};
@@ -16,8 +16,7 @@ use crate::{Error, Result};
 const INCLUDES_MAX: usize = 8;
 
 /// Documents that a query reads with each of its rows.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Include {
     /// Those of this collection that a field names: an id, an option of one, or a list of them.
     Targets(
@@ -32,8 +31,7 @@ pub enum Include {
 }
 
 /// The documents of one [`Include`] for the rows of one page.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Included {
     /// For each row, the positions of its documents.
     pub rows: Vec<Vec<usize>>,

@@ -2,7 +2,7 @@
 
 use super::scopes::{JoinedScopes, Scopes};
 use arc_bytes::serde::Bytes;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::expr::syntax::{Filter, JoinVisitor, Joined, Order, Path, limits};
 use crate::value::names::CollectionName;
@@ -10,8 +10,7 @@ use crate::value::serialization::Value;
 use crate::{Error, Result};
 
 /// The documents of a collection that match a filter, in a total order.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 #[allow(clippy::struct_excessive_bools)] // independent options
 pub struct Query {
@@ -115,8 +114,7 @@ impl Query {
 }
 
 /// The contents of the documents that a query returns. Each has its id, and the first two kinds have its revision.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Projection {
     /// The stored contents.
     Documents,

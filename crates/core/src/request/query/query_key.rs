@@ -5,7 +5,7 @@ use std::ops::Deref;
 
 use arc_bytes::serde::Bytes;
 use bonsaidb_collections::IteratorExt;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::value::key::range::{Bound, MaybeOwned, Range, RangeRef};
 use crate::value::key::{ByteRange, ByteSource, CompositeKeyError, Key, KeyEncoding, KeyLayout};
@@ -25,8 +25,7 @@ pub enum QueryKey<'k, KOwned, KBorrowed: ?Sized = KOwned> {
 }
 
 /// A [`QueryKey`] with its keys encoded.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum SerializedQueryKey {
     /// Entries with this key.
     Matches(Bytes),

@@ -1,13 +1,12 @@
 //! The part of a query, and of its pages, that belongs to a full-text search.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::Snippet;
 use crate::expr::syntax::limits;
 
 /// The text that a [`Query`](super::Query) searches for.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct SearchQuery {
     /// The text, in the [search syntax](crate::search#syntax). Every text is valid.
@@ -37,8 +36,7 @@ impl SearchQuery {
 }
 
 /// The scores and snippets of the documents in a [`Page`](crate::request::page::Page).
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct SearchResults {
     /// One for each document of the page.
     pub hits: Vec<HitDetails>,
@@ -51,8 +49,7 @@ pub struct SearchResults {
 }
 
 /// The state that all pages and all shards of a search share.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct SearchContext {
     /// The random id of the pinned snapshot, or 0 if there is none.
     pub pin: u64,
@@ -61,8 +58,7 @@ pub struct SearchContext {
 }
 
 /// The counts over all searched documents that BM25 needs. Those of shards add up.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct SearchStatistics {
     /// The number of documents.
     pub documents: u64,
@@ -74,8 +70,7 @@ pub struct SearchStatistics {
 }
 
 /// The score and the snippets of one document.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct HitDetails {
     /// The BM25 score. A greater one is a better match.
     pub score: f32,

@@ -1,16 +1,14 @@
 //! The sort keys of a page of query results, in one buffer.
 
 use arc_bytes::serde::Bytes;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A list of sort keys. A key includes its document's id, and the keys of a result ascend as bytes.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct SortKeys(Option<Box<Buffer>>);
 
 /// Boxed, because every response has the size of a page.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Buffer {
     bytes: Bytes,
     ends: Vec<usize>,

@@ -1,7 +1,7 @@
 //! `ViewQuery`: the serializable form of a view query with all its options.
 
 use arc_bytes::serde::Bytes;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::request::page::{Binding, Position, Token};
 use crate::request::query::{AccessPolicy, SerializedQueryKey, Sort};
@@ -9,8 +9,7 @@ use crate::value::names::ViewName;
 use crate::{Error, Result};
 
 /// The mappings that an operation reads or reduces, or whose documents it deletes.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ViewQuery {
     /// The view.
     pub view: ViewName,
@@ -35,8 +34,7 @@ pub struct ViewQuery {
 }
 
 /// The mappings that a reduction combines into one value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GroupLevel {
     /// All of them. There is exactly one group, with an empty key.
     None,

@@ -3,7 +3,7 @@
 use std::slice;
 
 use bonsaidb_collections::IteratorExt;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{Command, Operation};
 use crate::expr::syntax::{Filter, JoinVisitor, Joined, Literal, Segment, Test, Update};
@@ -14,8 +14,7 @@ use crate::value::names::CollectionName;
 /// A deletion or field update of the documents that a [`Target`] selects at the moment of the commit.
 ///
 /// It sees the earlier operations of its transaction, and never conflicts with another writer.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Modification {
     /// The documents.
@@ -27,8 +26,7 @@ pub struct Modification {
 }
 
 /// The documents of a [`Modification`].
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Target {
     /// One document, which must exist.
     Id(DocumentId),
@@ -39,8 +37,7 @@ pub enum Target {
 }
 
 /// The change that a [`Modification`] makes to each document.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Mutation {
     /// Deletes it.
     Delete,
@@ -49,8 +46,7 @@ pub enum Mutation {
 }
 
 /// The result of a [`Modification`].
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Modified {
     /// The number of selected documents, including those that an update left as they were.
     pub count: u64,

@@ -13,8 +13,7 @@ use crate::value::document::{DocumentId, HasHeader, Header, Origin, Revision};
 use crate::value::names::CollectionName;
 
 /// One operation on one collection.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[must_use]
 pub struct Operation {
     /// The collection of the document.
@@ -25,8 +24,7 @@ pub struct Operation {
 }
 
 /// A command on one document, or on those that a filter selects.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
     /// Inserts a document.
     Insert {
@@ -83,8 +81,7 @@ pub enum Command {
 }
 
 /// The result of one operation.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum OperationResult {
     /// A check held.
     Success,
@@ -282,7 +279,6 @@ fn write_command<S: Serializer>(command: &Command, serializer: S) -> Result<S::O
 }
 
 /// Reads a typed command in its public form, which a program may match.
-#[cfg(feature = "protocol")]
 fn read_command<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Command, D::Error> {
     Ok(match Command::deserialize(deserializer)? {
         Command::Save {

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arc_bytes::serde::Bytes;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::request::page::Page;
 use crate::request::query::{Aggregation, Group, Projection, Query, Yields};
@@ -26,8 +26,7 @@ use crate::value::names::{CollectionName, ViewName};
 pub const NEW_IDS_MAX: usize = 1_024;
 
 /// The identity of an attempt, which the database assigns.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct AttemptId {
     /// Numbers that the database chooses, and nobody can guess.
     pub key: [u64; 3],
@@ -37,8 +36,7 @@ pub struct AttemptId {
 }
 
 /// The attempt to which a read belongs.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Attempt {
     /// A new one, which may follow one whose commit has failed.
     Begin(Option<AttemptId>),
@@ -49,8 +47,7 @@ pub enum Attempt {
 }
 
 /// The next read of a closure.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ClosureRead {
     /// The attempt. Ids are reserved without one.
     pub attempt: Attempt,
@@ -64,8 +61,7 @@ pub struct ClosureRead {
 }
 
 /// The reads that a [`Write`](super::Write) depends on, each kind with the collection that its conflict names.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Reads {
     /// Those of an attempt. A caller in this process adds what it knows of each operation, and so vouches that its reads cover the
     /// revisions in them.
@@ -101,8 +97,7 @@ pub enum Before {
 }
 
 /// The documents that refer to one target. The read holds until too many others refer to it, so it can keep a limit on their number.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Referrers {
     /// The index of the foreign key.
     pub index: ViewName,
@@ -115,8 +110,7 @@ pub struct Referrers {
 }
 
 /// One read of a transaction.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Read {
     /// Reads documents by id.
     Documents(OneOrMany<(CollectionName, DocumentId)>),
@@ -127,8 +121,7 @@ pub enum Read {
 }
 
 /// A query within a transaction.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct QueryRead {
     /// The documents.
     pub query: Query,
@@ -141,8 +134,7 @@ pub struct QueryRead {
 }
 
 /// A write that the queries of its transaction must see.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct OwnWrite {
     /// The document.
     pub id: DocumentId,
@@ -153,8 +145,7 @@ pub struct OwnWrite {
 }
 
 /// The form of a query's result.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Output {
     /// One page.
     Rows(Projection),
@@ -173,8 +164,7 @@ impl Output {
 }
 
 /// The result of a [`ClosureRead`].
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ReadResult {
     /// The attempt, if the read has begun it.
     pub attempt: Option<AttemptId>,
@@ -185,8 +175,7 @@ pub struct ReadResult {
 }
 
 /// The answer to a [`Read`].
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ReadValue {
     /// The document of each id, if there is one.
     Documents(OneOrMany<Option<OwnedDocument>>),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The idempotency key of one write of one client.
 ///
@@ -11,8 +11,7 @@ use serde::Serialize;
 ///
 /// A client has one slot per write in flight. It reuses a slot, with a greater number, once the slot's last write has a
 /// definite result: success, or any error but a connection error.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct WriteToken {
     /// The client's random id, which it keeps for as long as it may retry.
     pub client: [u8; 16],

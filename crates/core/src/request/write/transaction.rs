@@ -1,7 +1,7 @@
 //! `Transaction`: an atomic batch of document operations.
 
 use arc_bytes::serde::Bytes;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::request::write::Operation;
 use crate::value::document::{DocumentId, Header};
@@ -42,8 +42,7 @@ use crate::value::names::CollectionName;
 /// # Ok(())
 /// # }
 /// ```
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[must_use]
 pub struct Transaction {
     /// The operations, in the order of their execution.

@@ -2,7 +2,7 @@
 
 use arc_bytes::serde::Bytes;
 use bonsaidb_collections::IteratorExt;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{Command, Operation, OperationResult, Target};
 use crate::catalog::index::{Entries, IndexColumn, IndexDefinition};
@@ -15,8 +15,7 @@ use crate::value::names::CollectionName;
 use crate::{Error, Result};
 
 /// An upsert, or a get-or-insert. It sees the earlier operations of its transaction, and never conflicts with another writer.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct UpsertCommand {
     /// The id of the document. With `by`, it is the natural id, or `None` if a new document gets the next free one.
     pub id: Option<DocumentId>,
@@ -30,8 +29,7 @@ pub struct UpsertCommand {
 }
 
 /// The result of an [`UpsertCommand`].
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct UpsertResult {
     /// The header of the document.
     pub header: Header,

@@ -14,8 +14,7 @@ use crate::value::names::CollectionName;
 use crate::{Error, Result};
 
 /// One atomic change of a database. Any client can send any combination of the fields.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Write {
     /// The operations on documents, in order.
     #[serde(deserialize_with = "read_resolved")]
@@ -46,8 +45,7 @@ pub struct Write {
 }
 
 /// The part of a [`Write`] on key-value entries.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct KeyWrite {
     /// The preconditions. All are checked before the first operation.
     pub conditions: Vec<KeyCondition>,
@@ -56,8 +54,7 @@ pub struct KeyWrite {
 }
 
 /// The result of a [`Write`] whose key-value conditions hold.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Applied {
     /// A result for each operation on documents.
     pub documents: Vec<OperationResult>,
@@ -252,7 +249,6 @@ impl From<Transaction> for Write {
 }
 
 /// Reads the operations of a write, which have no marks.
-#[cfg(feature = "protocol")]
 fn read_resolved<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Operation>, D::Error> {
     let mut operations = Vec::<Operation>::deserialize(deserializer)?;
     operations.iter_mut().for_each(Operation::resolve_typed);

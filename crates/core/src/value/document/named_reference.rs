@@ -3,15 +3,14 @@
 
 use std::borrow::Cow;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::Result;
 use crate::value::document::{BorrowedDocument, DocumentId};
 use crate::value::key::Key;
 
 /// A document named by its name, its encoded id or its primary key.
-#[derive(Clone, Eq, PartialEq, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Eq, PartialEq, Debug, Serialize, Deserialize)]
 #[must_use]
 pub enum NamedReference<'a, Id> {
     /// By name.

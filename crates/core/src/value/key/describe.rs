@@ -8,7 +8,7 @@ use std::any::type_name;
 use std::borrow::Cow;
 use std::collections::HashMap;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{Key, KeyEncoding};
 
@@ -37,7 +37,7 @@ pub trait KeyVisitor {
 }
 
 /// A built-in kind of keys.
-#[derive(Debug, Eq, PartialEq, Hash, Clone, Copy, Serialize, serde::Deserialize)]
+#[derive(Debug, Eq, PartialEq, Hash, Clone, Copy, Serialize, Deserialize)]
 pub enum KeyKind {
     /// `()`.
     Unit,
@@ -78,8 +78,7 @@ pub enum KeyKind {
 }
 
 /// The value of a property of a composite key.
-#[derive(Debug, Eq, PartialEq, Clone, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
 pub enum KeyAttibuteValue {
     /// A `u8`.
     U8(u8),
@@ -144,8 +143,7 @@ impl_attribute_from! {
 }
 
 /// The kind of Rust type behind a composite key.
-#[derive(Debug, Eq, PartialEq, Clone, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
 pub enum CompositeKind {
     /// An `Option`.
     Option,
@@ -167,8 +165,7 @@ pub enum CompositeKind {
 ///     KeyDescription::Basic(KeyKind::U64)
 /// );
 /// ```
-#[derive(Debug, Eq, PartialEq, Clone, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
 pub enum KeyDescription {
     /// A built-in kind.
     Basic(KeyKind),
@@ -179,8 +176,7 @@ pub enum KeyDescription {
 }
 
 /// A description of a key that is made of others.
-#[derive(Debug, Eq, PartialEq, Clone, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
 pub struct CompositeKeyDescription {
     /// The kind of Rust type.
     pub kind: CompositeKind,

@@ -4,14 +4,13 @@
 use std::collections::BTreeMap;
 
 use arc_bytes::serde::Bytes;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::value::document::{DocumentId, Header, OwnedDocument};
 use crate::{Error, Result};
 
 /// A mapping with encoded key and value.
-#[derive(Debug, Clone, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Serialized {
     /// The header of the document.
     pub source: Header,
@@ -22,8 +21,7 @@ pub struct Serialized {
 }
 
 /// Mappings with encoded keys and values, and each of their documents once.
-#[derive(Debug, Clone, Default, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct MappedSerializedDocuments {
     /// The mappings, in the order of the query.
     pub mappings: Vec<Serialized>,
@@ -32,8 +30,7 @@ pub struct MappedSerializedDocuments {
 }
 
 /// An encoded key and a serialized value.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "protocol", derive(serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MappedSerializedValue {
     /// The encoded key.
     pub key: Bytes,
