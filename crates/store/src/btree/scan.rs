@@ -159,8 +159,8 @@ impl<'f> Scan<'f> {
         scan.free = free_list.and_then(|at| FreeList::decode(&scan.read_intact(at)?));
         if commits.len() < 2 && !(header.is_valid() && header.commit().is_some()) {
             scan.find_last_commit();
-            // The flags say nothing about a commit that may be far older than the lost one.
-            let is_recent = |found: Commit| commits.iter().any(|kept| kept.number <= found.number);
+            // The flags say nothing about a commit that is older than the lost one, which follows the spare one.
+            let is_recent = |found: Commit| commits.iter().any(|kept| kept.number < found.number);
             scan.was_closed &= scan.commit.is_none_or(is_recent);
         } else if scan.records().is_none_or(|records| records < records_min) {
             // The header may be stale.

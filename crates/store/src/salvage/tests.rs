@@ -304,6 +304,18 @@ fn a_file_without_its_header_and_its_end_is_reported_as_outdated() {
     }
 }
 
+/// The spare slot has the commit before the last one.
+#[test]
+fn a_file_with_only_the_commit_of_its_spare_slot_is_reported_as_outdated() {
+    let (mut bytes, _) = after_rounds(ROUNDS - 1);
+    // This is the flipped bit of the next commit. Its slot and its pages are lost.
+    bytes[9] ^= 1;
+    let slot = 64 + 128 * usize::from(bytes[9] & 1);
+    bytes[slot..slot + 128].fill(0);
+    let (salvaged, found) = salvaged(&bytes);
+    assert!(is_reported_rollback(&salvaged, &found), "{salvaged:?}");
+}
+
 /// A lost write leaves a page that is intact but stale.
 #[test]
 fn rows_of_a_stale_page_are_uncertain() {
