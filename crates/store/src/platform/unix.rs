@@ -85,6 +85,16 @@ pub(crate) fn allocated_bytes(file: &File) -> io::Result<u64> {
 }
 
 pub(crate) fn is_unlinked(file: &File) -> bool {
+    // Since Linux 6.13, a read of the timestamps makes the next write update the inode. That can slow its sync by a third.
+    #[cfg(target_os = "linux")]
+    {
+        use rustix::fs::{AtFlags, StatxFlags, statx};
+        if let Ok(found) = statx(file, c"", AtFlags::EMPTY_PATH, StatxFlags::NLINK)
+            && found.stx_mask & StatxFlags::NLINK.bits() != 0
+        {
+            return found.stx_nlink == 0;
+        }
+    }
     file.metadata().is_ok_and(|metadata| metadata.nlink() == 0)
 }
 
