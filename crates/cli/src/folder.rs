@@ -89,8 +89,5 @@ pub fn node_offline_error(folder: &Path) -> anyhow::Error {
 
 /// Whether a storage belongs to a cluster node.
 pub fn is_node(folder: &Path) -> bool {
-    #[cfg(feature = "cluster")]
-    return bonsaidb_server::cluster::is_node(folder);
-    #[cfg(not(feature = "cluster"))]
     has_entry(folder, "cluster-node")
 }

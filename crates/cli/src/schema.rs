@@ -3,16 +3,16 @@
 //! The check gets the records of each database by the JSON API, and compares them here, where the new types are.
 
 use anyhow::{Context, Result};
-use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::cli::schema;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::internal::release::{Preview, RecordedDatabase};
 use clap::{Args, Subcommand};
 
+use crate::data::database_names;
 use crate::failure::{REFUSED, USAGE, failure, format_error};
 use crate::output::Output;
-use crate::target::{Address, Login, Target, get, items};
+use crate::target::{Address, Login, Target, get};
 
 /// The arguments of `schema`.
 #[derive(Args, Debug)]
@@ -102,13 +102,6 @@ impl Check {
         };
         Err(failure(REFUSED, text))
     }
-}
-
-async fn database_names(target: &Target) -> Result<Vec<String>> {
-    let databases = target.request_json(get(["db"])).await?;
-    let names = items(&databases).filter_map(|database| database["name"].as_str());
-    let names = names.filter(|name| *name != ADMIN_DATABASE_NAME);
-    Ok(names.map(str::to_owned).collect())
 }
 
 /// Returns the verdict, and a line for each change and for each step that needs attention.

@@ -44,7 +44,7 @@ pub fn read(snapshot: &Snapshot, after: Option<&Target>, limit: usize) -> Result
     );
     snapshot.range_from(meta, &start)?.visit(|key, _| {
         targets.extend(target_of(key));
-        let is_queue = key.get(..PREFIX.len()) == Some(PREFIX);
+        let is_queue = key.starts_with(PREFIX);
         Ok::<_, Error>(continue_if(is_queue && targets.len() < limit))
     })?;
     Ok(targets)

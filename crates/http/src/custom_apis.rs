@@ -23,8 +23,8 @@ pub(crate) fn find_api(server: &ServerHandle, text: &str) -> Result<ApiName, Err
 #[async_trait]
 impl Apis for Caller<'_> {
     #[cfg(feature = "schemars")]
-    fn server(&self) -> Option<&ServerHandle> {
-        Some(self.server)
+    fn server(&self) -> &ServerHandle {
+        self.server
     }
 
     async fn call(&self, name: &str, request: Vec<u8>) -> Result<Vec<u8>> {

@@ -225,9 +225,7 @@ async fn handle(
         (Some(_), _) => return Err(Problem::invalid("with `name`, the path ends in `/-`")),
         // Clients normalize a path that ends in `/.` to this.
         (None, Some(last)) if last.is_empty() => {
-            return Err(Problem::new(
-                404,
-                "no-such-path",
+            return Err(Problem::no_such_path(
                 "the path ends in `/`: an empty name is written `/-?name=`",
             ));
         }

@@ -89,6 +89,11 @@ impl Problem {
         Self::new(400, "invalid-request", detail)
     }
 
+    /// Returns 404 Not Found, for a path that this server does not serve.
+    pub(crate) fn no_such_path(detail: impl Into<String>) -> Self {
+        Self::new(404, "no-such-path", detail)
+    }
+
     /// Returns the problem of an invalid query parameter.
     pub(crate) fn of_parameter(name: &str, error: impl Into<Self>) -> Self {
         let problem = error.into();

@@ -113,9 +113,7 @@ pub trait Apis: Debug + Sync {
     /// Returns the server whose APIs these are.
     #[cfg(feature = "schemars")]
     #[doc(hidden)]
-    fn server(&self) -> Option<&bonsaidb_server::internal::ServerHandle> {
-        None
-    }
+    fn server(&self) -> &bonsaidb_server::internal::ServerHandle;
 }
 
 /// A source of server statistics for `/status`.

@@ -164,15 +164,6 @@ constants! {
     Number(Lit::Int(_)): "an integer literal or a constant";
 }
 
-impl From<LitStr> for Text {
-    fn from(text: LitStr) -> Self {
-        Self(Expr::Lit(ExprLit {
-            attrs: Vec::new(),
-            lit: Lit::Str(text),
-        }))
-    }
-}
-
 values! {
     LitStr: "a string literal";
     Expr: "an expression";

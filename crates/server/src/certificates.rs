@@ -169,8 +169,7 @@ impl Certificates {
             let text = format!("this server is `{}` already", self.host());
             return Err(Error::configuration(text));
         }
-        self.load().await?;
-        self.export_stored().await
+        self.load_and_export().await
     }
 
     /// Loads the stored certificate.

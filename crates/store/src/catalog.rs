@@ -144,14 +144,12 @@ impl Catalog {
         writes.put(scope.meta_table(), NEXT_TABLE_KEY, &next.to_bytes());
     }
 
-    /// Removes a table and returns whether there was one. Its rows remain to be swept.
-    pub(crate) fn drop_table(&mut self, id: TableId, writes: &mut Writes) -> bool {
-        if self.unlink(id, writes).is_none() {
-            return false;
+    /// Removes a table, if it exists. Its rows remain to be swept.
+    pub(crate) fn drop_table(&mut self, id: TableId, writes: &mut Writes) {
+        if self.unlink(id, writes).is_some() {
+            self.dropped.insert(id);
+            writes.put(TableId::DROPPED, &id.to_bytes(), &[]);
         }
-        self.dropped.insert(id);
-        writes.put(TableId::DROPPED, &id.to_bytes(), &[]);
-        true
     }
 
     /// Gives a table another name. A table that has this name gets the former one.
@@ -231,8 +229,8 @@ mod tests {
         for scope in [Scope::Replicated, Scope::Node] {
             let first = catalog.create("a", scope, &mut writes).unwrap();
             assert_eq!(first.scope(), scope);
-            assert!(catalog.drop_table(first, &mut writes));
-            assert!(!catalog.drop_table(first, &mut writes));
+            catalog.drop_table(first, &mut writes);
+            assert!(catalog.was_dropped(first));
             catalog.finish_sweep(first, &mut writes);
             let second = catalog.create("a", scope, &mut writes).unwrap();
             assert!(second > first);

@@ -72,7 +72,7 @@ impl Writes {
 
     /// Puts a copy of a key and a value.
     pub(crate) fn put(&mut self, table: TableId, key: &[u8], value: &[u8]) {
-        self.set(table, key, Effect::Put(value.to_vec().into()));
+        self.set(table, key, Effect::Put(value.into()));
     }
 
     /// Adds writes to tables that this set does not touch.

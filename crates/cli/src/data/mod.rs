@@ -25,7 +25,7 @@ use self::export::Export;
 use self::import::Import;
 use self::input::{json_or_text, text};
 use self::kv::KvCommand;
-pub(crate) use self::overview::database;
+pub(crate) use self::overview::{database, database_names};
 use self::overview::{info, ping, verify};
 use self::print::{cannot_watch, lines};
 use self::query::{List, Query, Search};

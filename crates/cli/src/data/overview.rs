@@ -16,10 +16,11 @@ use crate::target::{Target, get, items};
 pub(super) const SEARCH_INDEX: &str = "_search";
 
 /// Returns the database names, except for the admin database.
-fn names(databases: &Value) -> impl Iterator<Item = &str> {
-    let databases = items(databases);
-    let names = databases.filter_map(|database| database["name"].as_str());
-    names.filter(|name| *name != ADMIN_DATABASE_NAME)
+pub(crate) async fn database_names(target: &Target) -> Result<Vec<String>> {
+    let databases = target.request_json(get(["db"])).await?;
+    let names = items(&databases).filter_map(|database| database["name"].as_str());
+    let names = names.filter(|name| *name != ADMIN_DATABASE_NAME);
+    Ok(names.map(str::to_owned).collect())
 }
 
 /// Returns the selected database, or else the only one.
@@ -27,7 +28,7 @@ pub(crate) async fn database(target: &Target, selected: Option<String>) -> Resul
     if let Some(name) = selected {
         return Ok(name);
     }
-    let databases = match target.request_json(get(["db"])).await {
+    let names = match database_names(target).await {
         Err(error)
             if matches!(
                 error.downcast_ref(),
@@ -37,11 +38,10 @@ pub(crate) async fn database(target: &Target, selected: Option<String>) -> Resul
             let text = "this user may not list databases: name one by `--database`";
             return Err(failure(FORBIDDEN, text));
         }
-        databases => databases?,
+        names => names?,
     };
-    let names = names(&databases).collect::<Vec<_>>();
     match names.as_slice() {
-        [only] => Ok((*only).to_owned()),
+        [only] => Ok(only.clone()),
         [] => Err(failure(NOT_FOUND, "there is no database yet")),
         names => anyhow::bail!(
             "there are several databases: choose one by `--database`: {}",
@@ -89,18 +89,17 @@ pub(super) async fn verify(
 }
 
 pub(super) async fn info(target: &Target, selected: Option<String>, output: &Output) -> Result<()> {
-    let databases = target.request_json(get(["db"])).await?;
+    let names = database_names(target).await?;
     if let Some(selected) = &selected
-        && names(&databases).all(|name| name != selected)
+        && !names.contains(selected)
     {
         return Err(failure(
             NOT_FOUND,
             format!("there is no database `{selected}`"),
         ));
     }
-    let selected = selected.as_deref();
-    for name in names(&databases).filter(|name| selected.is_none_or(|selected| selected == *name)) {
-        let database = target.request_json(get(["db", name])).await?;
+    for name in selected.map_or(names, |name| vec![name]) {
+        let database = target.request_json(get(["db", &name])).await?;
         if output.is_machine_readable {
             output.print(&database);
             continue;

@@ -7,7 +7,7 @@ use crate::catalog::index::{Entries, IndexColumn, IndexDefinition, IndexReductio
 use crate::expr::evaluate::{Contents, Evaluator, Predicate};
 use crate::expr::reflect::OPENING_MAY_TRACE;
 use crate::expr::syntax::Filter;
-use crate::value::document::{BorrowedDocument, Revision};
+use crate::value::document::{BorrowedDocument, short_digest};
 use crate::value::key::KeyLayout;
 use crate::value::serialization;
 
@@ -164,7 +164,6 @@ impl Declaration {
         if self.columns.iter().any(|column| column.lower) {
             inputs.extend(crate::value::key::FOLDING_VERSION);
         }
-        let hash = Revision::new(&inputs).sha256;
-        Ok(u64::from_le_bytes(std::array::from_fn(|at| hash[at])))
+        Ok(short_digest(&inputs))
     }
 }

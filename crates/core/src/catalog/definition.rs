@@ -8,7 +8,7 @@ use bonsaidb_collections::IteratorExt;
 use crate::catalog::ids::{next_id_of, reencode_id};
 use crate::catalog::keep::Keeper;
 use crate::catalog::search::SearchDefinition;
-use crate::catalog::unknown_fields::{self, FindUnknownFields};
+use crate::catalog::unknown_fields::FindUnknownFields;
 use crate::catalog::{Collection, Decode, JsonDocuments, Schematic, WriteId, versions};
 use crate::expr::evaluate::{Edited, Evaluator, Source};
 use crate::expr::reflect::{Level, Levels, Reflection};
@@ -279,22 +279,6 @@ impl CollectionDefinition {
             (None, Some(format)) => (format.deserialize)(contents).map(|_| true),
             (None, None) => Ok(false),
         }
-    }
-
-    /// Returns the paths of the fields in `contents` that the type ignores. Returns `None` if there is no type with the default format.
-    #[inline] // The default build does not use it.
-    pub fn unknown_fields(&self, contents: &[u8]) -> Option<Result<Vec<String>>> {
-        if self.format != Some("pot") {
-            return None;
-        }
-        #[cfg(feature = "json")]
-        if let Some(json) = self.json {
-            return Some(json.unknown_fields(contents));
-        }
-        let format = self.source.format()?;
-        Some(unknown_fields::find(contents, &|contents| {
-            (format.serialize)(&*(format.deserialize)(contents)?)
-        }))
     }
 }
 

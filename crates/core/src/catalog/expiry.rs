@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use crate::Result;
 use crate::catalog::expiry_keys::{self, ExpiryKeys, KeyAt, key_of};
 use crate::catalog::implicit_index::ImplicitIndex;
-use crate::catalog::index::{Entries, IndexColumn, IndexDefinition, IndexReduction, ReductionKind};
+use crate::catalog::index::{Entries, IndexColumn, IndexDefinition};
 use crate::catalog::{Schematic, Serialized};
 use crate::value::document::{BorrowedDocument, OwnedDocument};
 use crate::value::key::time::limited::{
@@ -325,21 +325,14 @@ impl Schematic {
             1 => Entries::IfSome,
             _ => return None,
         };
-        Some(IndexDefinition {
-            columns: vec![IndexColumn {
-                path,
-                entries,
-                lower: false,
-                descending: false,
-                length: column.key_length().map(|length| length - column.options()),
-                expiry: Some(keys),
-            }],
-            condition: None,
-            reductions: vec![IndexReduction {
-                kind: ReductionKind::Count,
-                path: Vec::new(),
-            }],
-        })
+        Some(IndexDefinition::counting(vec![IndexColumn {
+            path,
+            entries,
+            lower: false,
+            descending: false,
+            length: column.key_length().map(|length| length - column.options()),
+            expiry: Some(keys),
+        }]))
     }
 
     /// Declares the time that the field of [`define_expiry`](Self::define_expiry) has in a document that lacks it.

@@ -76,6 +76,18 @@ pub enum ReductionKind {
 }
 
 impl IndexDefinition {
+    /// Returns an index of all documents, whose only reduction is their count.
+    pub(crate) fn counting(columns: Vec<IndexColumn>) -> Self {
+        Self {
+            columns,
+            condition: None,
+            reductions: vec![IndexReduction {
+                kind: ReductionKind::Count,
+                path: Vec::new(),
+            }],
+        }
+    }
+
     /// Returns whether this is the expiry index, whose keys are [clamped](ExpiryKeys).
     #[must_use]
     #[inline]

@@ -8,7 +8,7 @@ pub use crate::catalog::foreign_key::{Clear, ForeignKey, OnDelete};
 use bonsaidb_collections::IteratorExt;
 
 use crate::catalog::implicit_index::ImplicitIndex;
-use crate::catalog::index::{Entries, IndexColumn, IndexDefinition, IndexReduction, ReductionKind};
+use crate::catalog::index::{Entries, IndexColumn, IndexDefinition};
 use crate::catalog::{Collection, Ref, Schematic};
 use crate::value::key::{Key, KeyDescription, KeyEncoding};
 use crate::value::names::{CollectionName, Name, ViewName};
@@ -237,14 +237,7 @@ impl Declaration {
             length,
             expiry: None,
         };
-        Some(IndexDefinition {
-            columns: vec![column],
-            condition: None,
-            reductions: vec![IndexReduction {
-                kind: ReductionKind::Count,
-                path: Vec::new(),
-            }],
-        })
+        Some(IndexDefinition::counting(vec![column]))
     }
 }
 

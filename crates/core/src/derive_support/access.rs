@@ -2,14 +2,14 @@
 //! fields to columns and indexes.
 
 use crate::catalog::implicit_index::ImplicitIndex;
-use crate::catalog::index::{Entries, IndexColumn, IndexDefinition, IndexReduction, ReductionKind};
+use crate::catalog::index::{Entries, IndexColumn, IndexDefinition};
 use crate::catalog::reference_field::encode;
 use crate::catalog::rules::{Group, MembershipDefinition, Rules, ScopeField};
 use crate::expr::evaluate::Column;
 use crate::expr::syntax::Segment;
 use crate::typed::access::Membership;
 use crate::typed::schema::{Collection, CollectionName, Name, Ref, Schematic, ViewName};
-use crate::value::document::Revision;
+use crate::value::document::short_digest;
 use crate::value::key::{Key, KeyDescription};
 use crate::{Error, Result};
 
@@ -228,20 +228,7 @@ impl Declaration<'_> {
                 expiry: None,
             });
         }
-        let count = IndexReduction {
-            kind: ReductionKind::Count,
-            path: Vec::new(),
-        };
-        let definition = IndexDefinition {
-            columns,
-            condition: None,
-            reductions: vec![count],
-        };
-        let hash = Revision::new(&inputs).sha256;
-        Ok((
-            definition,
-            u64::from_le_bytes(std::array::from_fn(|at| hash[at])),
-        ))
+        Ok((IndexDefinition::counting(columns), short_digest(&inputs)))
     }
 
     fn invalid(&self, field: &str, problem: &str) -> Error {

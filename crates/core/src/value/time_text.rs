@@ -120,6 +120,11 @@ pub fn parse_instant(text: &str) -> Option<(i128, i128)> {
     Some((seconds - sign * offset, nanos))
 }
 
+/// Like [`parse_instant`], but a time without an offset counts as UTC.
+pub(crate) fn parse_as_utc(text: &str) -> Option<(i128, i128)> {
+    parse_instant(text).or_else(|| parse_date_time(text))
+}
+
 /// Parses the output of [`date_time_text`], or a date.
 pub fn parse_date_time(text: &str) -> Option<(i128, i128)> {
     let (date, time) = text.split_once(['T', ' ']).unwrap_or((text, "00:00:00"));

@@ -80,8 +80,8 @@ fn hash(value: &Value, has_scalars: bool) -> u64 {
     }
 }
 
-/// The 64 bits of FNV-1a.
-fn fnv(bytes: impl Iterator<Item = u8>) -> u64 {
+/// The 64 bits of FNV-1a. File formats and the shard of an id depend on them.
+pub(crate) fn fnv(bytes: impl Iterator<Item = u8>) -> u64 {
     bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
     })

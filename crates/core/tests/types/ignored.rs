@@ -45,9 +45,10 @@ struct Page {
 
 /// Returns the ignored paths of the stored document, and of its JSON.
 fn ignored(document: &serde_json::Value) -> [Vec<String>; 2] {
-    let stored = definition::<Page>().unknown_fields(&to_vec(document).unwrap());
+    let codec = definition::<Page>().json.unwrap();
+    let stored = codec.unknown_fields(&to_vec(document).unwrap());
     let read = json::read::<Page>(format!("{document:#}").as_bytes());
-    [stored.unwrap().unwrap(), read.unwrap().ignored]
+    [stored.unwrap(), read.unwrap().ignored]
 }
 
 /// Regression: the search stopped after 16 candidates.
@@ -100,6 +101,7 @@ fn an_unknown_field_is_found_in_the_form_of_a_map() {
 fn an_unknown_field_is_found_beside_the_compact_forms_of_older_releases() {
     let entries = [("id", Value::Bytes(vec![0xff; 16])), ("new", true.into())];
     let stored = Value::Map(entries.map(|(name, value)| (name.into(), value)).into());
-    let found = definition::<Page>().unknown_fields(&bonsaidb_pot::to_unmarked(&stored).unwrap());
-    assert_eq!(found.unwrap().unwrap(), ["new"]);
+    let codec = definition::<Page>().json.unwrap();
+    let found = codec.unknown_fields(&bonsaidb_pot::to_unmarked(&stored).unwrap());
+    assert_eq!(found.unwrap(), ["new"]);
 }

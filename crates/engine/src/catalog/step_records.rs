@@ -188,7 +188,7 @@ impl StepRecords {
                 let mut renames = self.pending_renames(schematic);
                 renames.any(|rename| rename.step == step.name)
             }
-            _ => !self.steps.get(&step.name).is_some_and(|one| one.is_done),
+            _ => !self.is_done(&step.name),
         })
     }
 

@@ -181,7 +181,7 @@ impl TransactionLog {
             && change.executed.is_empty()
             && change.discontinuity.is_none()
         {
-            let mut executed = list(snapshot, self.table, Some(change.position + 1), Some(batch))?;
+            let mut executed = list(snapshot, self.table, change.position + 1, Some(batch))?;
             let first = executed.first().map_or(newest + 1, |first| first.id);
             change.discontinuity = self.discontinuity(snapshot, change.position, first)?;
             change.position = executed.last().map_or(newest, |last| last.id);
@@ -220,7 +220,7 @@ impl TransactionLog {
 pub fn list(
     snapshot: &Snapshot,
     table: TableId,
-    starting_id: Option<u64>,
+    starting_id: u64,
     limit: Option<u32>,
 ) -> Result<Vec<Executed>> {
     let limit = limit
@@ -230,7 +230,7 @@ pub fn list(
         return Ok(Vec::new());
     }
     let collections = collections(snapshot);
-    let start = starting_id.unwrap_or(0).to_be_bytes();
+    let start = starting_id.to_be_bytes();
     let mut rows = snapshot.range_from(table, &start)?.peekable();
     let mut listed = Vec::new();
     let mut bytes = 0;

@@ -227,15 +227,10 @@ impl<'a> Restricted<'a> {
             && let Some(members) = &rules.members
             && let Some(definition) = engine.schematic.membership(members)
         {
-            version = poll(
-                members,
-                compare(
-                    definition.user.path(),
-                    Comparison::Equal,
-                    &user.to_be_bytes(),
-                ),
-                Filter::TRUE,
-            )?;
+            let key = Literal::Key(user.to_be_bytes().as_slice().into());
+            let test = Test::Compare(Comparison::Equal, key);
+            let own = Filter::Field(definition.user.path().to_vec(), test);
+            version = poll(members, own, Filter::TRUE)?;
         }
         let query = Query::new(request.collection.clone()).and(request.filter.clone());
         let (scope, filter) = match self
@@ -401,11 +396,4 @@ impl Policy for Restricted<'_> {
         }
         Ok(())
     }
-}
-
-fn compare(path: &[Segment], comparison: Comparison, key: &[u8]) -> Filter {
-    Filter::Field(
-        path.to_vec(),
-        Test::Compare(comparison, Literal::Key(key.into())),
-    )
 }

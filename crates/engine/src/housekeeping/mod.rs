@@ -161,13 +161,10 @@ impl Housekeeper {
     /// Catches all indexes up in the background.
     pub fn catch_up_indexes(&self) {
         for index in self.indexes.iter() {
-            self.context.options.jobs.spawn(self.catch_up_job(index));
+            let (index, context) = (Arc::clone(index), Arc::clone(&self.context));
+            let job = move || context.warn_if_failed("indexing", index.catch_up(&context));
+            self.context.options.jobs.spawn(job);
         }
-    }
-
-    fn catch_up_job(&self, index: &Arc<dyn Index>) -> impl FnOnce() + use<> {
-        let (index, context) = (Arc::clone(index), Arc::clone(&self.context));
-        move || context.warn_if_failed("indexing", index.catch_up(&context))
     }
 
     fn build(&self, index: &dyn Index) {

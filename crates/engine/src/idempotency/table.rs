@@ -99,7 +99,7 @@ pub fn verify(snapshot: &Snapshot, table: TableId) -> Result<()> {
             && let Ok(row) = row
         {
             let length = decode_row(row)?.outcome.overflow;
-            if length > 0 && !overflow::is_intact(snapshot, table, key, length)? {
+            if !overflow::is_intact(snapshot, table, key, length)? {
                 return Err(damaged());
             }
         }

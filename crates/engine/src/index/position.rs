@@ -28,6 +28,11 @@ impl IndexPosition {
         }
     }
 
+    /// Returns whether a build has yet to scan its first document.
+    pub fn is_at_start(&self) -> bool {
+        self.scan_from.as_ref().is_some_and(Vec::is_empty)
+    }
+
     /// Returns whether the build has passed the document with this id.
     pub fn has_scanned(&self, id: &[u8]) -> bool {
         self.scan_from.as_deref().is_none_or(|from| id < from)

@@ -399,7 +399,7 @@ fn may_match_none(column: &IndexColumn, ranges: &[KeyRange]) -> bool {
     ranges_contain(ranges, &none)
 }
 
-pub(super) fn point(range: &KeyRange) -> Option<&Vec<u8>> {
+pub(crate) fn point(range: &KeyRange) -> Option<&Vec<u8>> {
     match range {
         (Included(start), Included(end)) if start == end => Some(start),
         _ => None,

@@ -262,7 +262,7 @@ pub(super) fn columns(evaluator: &Evaluator, paths: &[Path]) -> Result<Vec<Colum
         .try_collect_vec()
 }
 
-pub(super) fn conjuncts(predicate: &Predicate) -> &[Predicate] {
+pub(crate) fn conjuncts(predicate: &Predicate) -> &[Predicate] {
     match predicate {
         Predicate::And(all) => all,
         one => slice::from_ref(one),

@@ -282,11 +282,8 @@ impl<'a> Chooser<'a> {
 
     /// Returns the number of documents. It prefers an index that has just been counted.
     fn total(&self, plans: &[Plan]) -> Result<u64, Failure> {
-        if self.is_frozen() {
-            return Ok(ASSUMED_ROWS);
-        }
-        if self.bound.is_scoped() {
-            // All its plans have been counted.
+        // With scopes, all plans have been counted.
+        if self.is_frozen() || self.bound.is_scoped() {
             return Ok(ASSUMED_ROWS);
         }
         let used = plans

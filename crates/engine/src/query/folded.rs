@@ -6,7 +6,10 @@ use std::ops::Bound::{Excluded, Included};
 
 use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::expr::evaluate::KeyRange;
+use bonsaidb_core::internal::value::prefix_end;
 use bonsaidb_core::key::lowercase;
+
+use super::access_path::point;
 
 /// Returns the sorted and disjoint ranges in lower case, for texts or for one prefix. Folding does not preserve other ranges.
 pub(super) fn folded(ranges: &[KeyRange]) -> Option<Vec<KeyRange>> {
@@ -17,23 +20,15 @@ pub(super) fn folded(ranges: &[KeyRange]) -> Option<Vec<KeyRange>> {
         let end = prefix_end(&prefix)?;
         return Some(vec![(Included(prefix), Excluded(end))]);
     }
-    let keys = ranges.iter().map(|range| match range {
-        (Included(start), Included(end)) if start == end => fold(start),
-        _ => None,
-    });
+    let keys = ranges.iter().map(|range| fold(point(range)?));
     let mut keys = keys.collect::<Option<Vec<_>>>()?;
     keys.sort_unstable();
     keys.dedup();
-    let point = |key: Vec<u8>| (Included(key.clone()), Included(key));
-    Some(keys.into_iter().map(point).collect_vec())
+    let range = |key: Vec<u8>| (Included(key.clone()), Included(key));
+    Some(keys.into_iter().map(range).collect_vec())
 }
 
 /// The tags of `Option`s are control characters, which folding keeps.
 fn fold(key: &[u8]) -> Option<Vec<u8>> {
     Some(lowercase(str::from_utf8(key).ok()?).into_bytes())
-}
-
-fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
-    let (last, rest) = prefix.split_last()?;
-    Some([rest, &[last.checked_add(1)?]].concat())
 }

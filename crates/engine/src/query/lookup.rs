@@ -144,16 +144,19 @@ impl Lookup {
 
 /// Returns the conditions of a query that are all equalities, unless an option affects a result of one document.
 fn conditions(query: &Query) -> Option<&[Filter]> {
-    let is_plain = query.order.is_empty()
+    let is_simple = is_plain(query) && query.search.is_none() && query.scopes.is_none();
+    let all = query.filter.conjuncts();
+    (is_simple && all.iter().all(|one| equality(one).is_some())).then_some(all)
+}
+
+/// Whether no option of a query can affect a result of one document.
+pub(crate) fn is_plain(query: &Query) -> bool {
+    query.order.is_empty()
         && query.after.is_empty()
         && query.skip == 0
         && query.limit != Some(0)
-        && !query.skip_unreadable
         && query.scan_budget != Some(0)
-        && query.search.is_none()
-        && query.scopes.is_none();
-    let all = query.filter.conjuncts();
-    (is_plain && all.iter().all(|one| equality(one).is_some())).then_some(all)
+        && !query.skip_unreadable
 }
 
 const fn equality(filter: &Filter) -> Option<(&Path, &Literal)> {

@@ -37,7 +37,7 @@ pub(super) struct Matches {
     has_keys: bool,
     /// The sort key of the last candidate, if the query may pause.
     pub position: Option<Vec<u8>>,
-    /// The number of documents after which a read of the table stops, to go on [in parallel](super::parallel).
+    /// The number of documents after which a read of the table stops, to go on [in parallel](super::parallel_scan).
     pub stop_after: u64,
     /// The further ranges of a parallel read.
     queue: Option<RangeQueue>,

@@ -43,6 +43,8 @@ pub(crate) mod scope;
 pub(crate) mod search;
 mod suggest;
 
+pub(crate) use access_path::point;
+pub(crate) use bind::conjuncts;
 pub use choose::Views;
 #[cfg(not(feature = "search"))]
 pub(crate) use choose::search_disabled;
@@ -50,7 +52,7 @@ pub(crate) use delta::{Base, Delta};
 pub use groups::finish_groups;
 pub use id_scan::IdScan;
 pub(crate) use join::{Deltas, PinnedQuery};
-pub(crate) use lookup::Lookup;
+pub(crate) use lookup::{Lookup, is_plain};
 pub(crate) use pinned::Pinned;
 pub use prepared::{Overlay, Prepared};
 pub(crate) use reduce::has_extreme;

@@ -131,14 +131,7 @@ impl<'a> Update<'a> {
         };
         loop {
             let documents = context.store.snapshot()?;
-            if self
-                .state
-                .current
-                .progress
-                .scan_from
-                .as_ref()
-                .is_some_and(Vec::is_empty)
-            {
+            if self.state.current.progress.is_at_start() {
                 *self.manifest() = Manifest::empty(documents.index());
             }
             let (mut builder, mut is_last) = (self.builder(), false);

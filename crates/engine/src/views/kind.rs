@@ -54,9 +54,9 @@ impl IndexKind for MapReduce {
                 let types = collection.recorded_types(snapshot);
                 types.is_ok_and(|types| types.held().next().is_none())
             };
-            let is_new = state.as_ref().is_some_and(|state| {
-                state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty) || is_unwritten()
-            });
+            let is_new = state
+                .as_ref()
+                .is_some_and(|state| state.cursor.is_at_start() || is_unwritten());
             let expiry = schematic.expiry_index(&name.collection);
             let derives_keys = state.as_ref().is_some_and(|state| state.derives_keys);
             let tables = match state {

@@ -62,7 +62,7 @@ fn is_far_behind(
     collection: &Collection,
     state: &State,
 ) -> Result<bool> {
-    if state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty) {
+    if state.cursor.is_at_start() {
         return Ok(true); // A full scan is due anyway.
     }
     let change_count = context.change_count();

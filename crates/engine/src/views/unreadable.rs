@@ -226,7 +226,7 @@ impl Indexer<'_> {
             let mut mapped = map_all(index, context, &documents)?;
             mapped.retain(|(_, emissions)| emissions.unreadable().is_none());
             // A restarted index discards its rows anyway.
-            if !mapped.is_empty() && !state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty) {
+            if !mapped.is_empty() && !state.cursor.is_at_start() {
                 let mapped = mapped.into_iter().map(Replacement::from).collect_vec();
                 let replace = |plan: &mut Plan<'_>| {
                     EntryWriter::of_build(index, plan)?

@@ -157,7 +157,7 @@ impl<'a> Indexer<'a> {
 
     /// Continues the build of a lazy view. With `may_rebuild`, one that restarts gets new tables, unless its own are empty.
     fn build_lazily(&mut self, snapshot: Snapshot, state: State, may_rebuild: bool) -> Result<()> {
-        let is_restarted = state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty);
+        let is_restarted = state.cursor.is_at_start();
         self.ahead.has_all |= is_restarted;
         if may_rebuild && is_restarted && self.needs_shadow_build(&snapshot)? {
             drop(snapshot); // The snapshot would pin disk space.
@@ -390,7 +390,7 @@ impl ViewIndex {
     /// Plans that an eager view is built again. The caller keeps builds and other writers away.
     pub(crate) fn restart_build(&self, plan: &mut Plan<'_>) -> Result<()> {
         if let Some(mut state) = self.state(plan)?
-            && !state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty)
+            && !state.cursor.is_at_start()
         {
             state.cursor = IndexPosition::restart(plan.index());
             plan.put(self.states, self.state_key.clone(), state.encode());

@@ -308,10 +308,9 @@ impl<'a> CollectionPlanner<'a> {
     /// Like `read_row`, but an absent or expired document is an error.
     pub fn read_existing(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Vec<u8>> {
         let is_live = !self.is_expired(plan, id)?;
-        self.read_row(plan, id)?.filter(|_| is_live).ok_or_else(|| {
-            let collection = self.collection.name.clone();
-            core::Error::DocumentNotFound(collection, Box::new(id.clone())).into()
-        })
+        self.read_row(plan, id)?
+            .filter(|_| is_live)
+            .ok_or_else(|| not_found(self.collection, id))
     }
 
     fn check_revision(
@@ -556,6 +555,10 @@ impl<'a> CollectionPlanner<'a> {
             header,
         }
     }
+}
+
+pub(super) fn not_found(collection: &Collection, id: &DocumentId) -> Error {
+    core::Error::DocumentNotFound(collection.name.clone(), Box::new(id.clone())).into()
 }
 
 /// Returns the revision after `found`, for contents whose first revision would be `first`.

@@ -15,7 +15,7 @@ use super::head_query::{changed_ids, conflict};
 use super::modify::memory_bytes;
 use super::transaction::TransactionPlanner;
 use crate::limits::Budget;
-use crate::query::{Delta, Deltas, Pinned, PinnedQuery, STEP_ROWS_MIN};
+use crate::query::{Delta, Deltas, Pinned, PinnedQuery};
 use crate::sync::lock;
 use crate::{Error, Result};
 
@@ -70,11 +70,9 @@ impl HeadJoin {
         for name in &self.guarded {
             fence_read(plan, writer.context.collection(name)?)?;
         }
-        // A budget above the default counts as one.
-        let default = writer.context.options.scan_budget.max(STEP_ROWS_MIN);
         planner
             .work
-            .spend_rows(&writer.context, self.query.rows_read.min(default))?;
+            .spend_query(&writer.context, self.query.rows_read)?;
         let ReadValue::Page(page) = found else {
             return Err(Error::InternalCommunication);
         };

@@ -11,14 +11,15 @@ use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::internal::error::display;
 use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator, Predicate};
 use bonsaidb_core::internal::expr::syntax::Filter;
-use bonsaidb_core::internal::request::query::Query;
+use bonsaidb_core::internal::request::query::{Projection, Query};
 use bonsaidb_store::{ALL_KEYS, Plan, Snapshot};
 
 use super::Writer;
 use super::work::Work;
 use crate::context::Context;
 use crate::documents::{Collection, Documents};
-use crate::query::{Overlay, Prepared, STEP_ROWS_MIN};
+use crate::limits::Budget;
+use crate::query::{Overlay, Prepared};
 use crate::{Error, Result, user_code};
 
 /// The most modifications by filter in one write. Each holds a snapshot and a plan.
@@ -26,28 +27,24 @@ const QUERIES_MAX: usize = 1_024;
 /// The bytes of contents whose reading or copying counts as one step.
 const STEP_BYTES: u64 = 64;
 
-/// A prepared query with a result of type `T`, across the attempts of one transaction.
-pub(super) struct HeadQuery<'a, T> {
+/// A prepared query with the ids that it selects, across the attempts of one transaction.
+pub(super) struct HeadQuery<'a> {
     context: &'a Context,
     matcher: Matcher<'a>,
     prepared: Prepared,
-    /// Whether the query has a scan budget. Without one, its own rows are free.
-    has_budget: bool,
     /// The documents that overlaid the snapshot in the last execution.
     overlaid: Vec<(DocumentId, Option<Revision>)>,
-    result: Option<T>,
+    result: Option<Vec<DocumentId>>,
 }
 
-impl<'a, T> HeadQuery<'a, T> {
+impl<'a> HeadQuery<'a> {
     /// Plans the query, and takes its snapshot. It may update an index, so it must not be called within a plan.
-    pub fn new(writer: &'a Writer, collection: &'a Collection, query: &Query) -> Result<Self> {
-        check_collection(query, collection)?;
-        let (context, mut query) = (&writer.context, query.clone());
+    pub fn new(writer: &'a Writer, matcher: Matcher<'a>, mut query: Query) -> Result<Self> {
+        let context = &writer.context;
         query.pauses_at_budget = false;
         Ok(Self {
             context,
-            matcher: Matcher::new(context, collection, &query.filter)?,
-            has_budget: query.scan_budget.is_some(),
+            matcher,
             prepared: Prepared::new(context, &writer.views, query, None.into())?,
             overlaid: Vec::new(),
             result: None,
@@ -57,12 +54,7 @@ impl<'a, T> HeadQuery<'a, T> {
     /// Returns the result on the state of `plan`.
     ///
     /// Any concurrent write to the collection causes another attempt. That executes the query again only if the write matters to it.
-    pub fn run(
-        &mut self,
-        plan: &mut Plan<'_>,
-        work: &mut Work,
-        execute: impl FnOnce(&mut Prepared, &Overlay) -> Result<T>,
-    ) -> Result<&T> {
+    pub fn run(&mut self, plan: &mut Plan<'_>, work: &mut Work) -> Result<&[DocumentId]> {
         plan.guard_range(self.matcher.collection.documents, ALL_KEYS);
         let overlay = self.changes(plan, work)?;
         let revisions = overlay
@@ -72,15 +64,19 @@ impl<'a, T> HeadQuery<'a, T> {
         let has_expired = self.prepared.refresh_expiry(self.matcher.collection)?;
         let result = match self.result.take() {
             Some(result) if !has_expired && overlaid == self.overlaid => result,
-            _ => execute(&mut self.prepared, &overlay)?,
+            _ => {
+                let (prepared, headers) = (&mut self.prepared, &Projection::Headers);
+                let page = prepared.rows(self.context, headers, &overlay, Budget::RESPONSE)?;
+                let rows = page.documents.into_iter();
+                rows.map(|row| row.header.id).collect_vec()
+            }
         };
         self.overlaid = overlaid;
-        if self.has_budget {
-            // A budget above the default counts as one.
-            let default = self.context.options.scan_budget.max(STEP_ROWS_MIN);
-            work.spend_rows(self.context, self.prepared.rows_read().min(default))?;
+        // Without a scan budget, its own rows are free.
+        if self.prepared.has_budget() {
+            work.spend_query(self.context, self.prepared.rows_read())?;
         }
-        Ok(self.result.insert(result))
+        Ok(self.result.insert(result).as_slice())
     }
 
     /// Returns the changes from the snapshot to `plan` that can affect the result.

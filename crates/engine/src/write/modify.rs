@@ -3,7 +3,6 @@
 //! They read the head, so each builds on earlier writes that still wait for their sync, and joins their group commit.
 
 use std::collections::BTreeSet;
-use std::ops::Bound;
 
 use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
@@ -12,20 +11,21 @@ use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_core::internal::expr::evaluate::{Edited, Predicate, Updater};
 use bonsaidb_core::internal::expr::syntax::{Joined, Segment};
-use bonsaidb_core::internal::request::query::{Projection, Query, values};
+use bonsaidb_core::internal::request::query::{Query, values};
 use bonsaidb_core::internal::request::write::{Modification, Modified, Mutation, Target};
 use bonsaidb_core::serialization::Value;
 use bonsaidb_core::transaction::OperationResult;
 use bonsaidb_store::Plan;
 
 use super::Writer;
+use super::collection::not_found;
 use super::contents::LONG_BYTES;
 use super::head_join::HeadJoin;
 use super::head_query::{HeadQuery, Matcher, check_collection};
 use super::transaction::{TransactionPlanner, check_natural_id};
 use crate::documents::{Collection, packed};
-use crate::limits::Budget;
 use crate::query::scope::parent_lookup;
+use crate::query::{is_plain, point};
 use crate::{Error, Result, user_code};
 
 /// The approximate memory of one changed document in a transaction, beyond its contents.
@@ -47,7 +47,7 @@ pub(super) struct Modifier<'a> {
 
 enum Candidates<'a> {
     Ids(Vec<DocumentId>),
-    Query(Box<HeadQuery<'a, Vec<DocumentId>>>),
+    Query(Box<HeadQuery<'a>>),
     Joined(Box<HeadJoin>),
 }
 
@@ -104,7 +104,7 @@ impl<'a> Modifier<'a> {
                 } else {
                     let query = limited(writer, query.clone());
                     (
-                        Candidates::Query(Box::new(HeadQuery::new(writer, collection, &query)?)),
+                        Candidates::Query(Box::new(HeadQuery::new(writer, matcher, query)?)),
                         None,
                     )
                 }
@@ -132,22 +132,15 @@ impl<'a> Modifier<'a> {
         let joined;
         let mut inputs = Vec::new();
         let ids = match &mut self.candidates {
-            Candidates::Ids(ids) => &*ids,
+            Candidates::Ids(ids) => &ids[..],
             Candidates::Joined(query) => {
                 (joined, inputs) = query.run(writes, plan)?;
                 if let (Target::Id(id), []) = (&self.modification.target, &joined[..]) {
                     return Err(not_found(collection, id));
                 }
-                &joined
+                &joined[..]
             }
-            Candidates::Query(query) => {
-                query.run(plan, &mut writes.work, |prepared, overlay| {
-                    let rows = prepared
-                        .rows(context, &Projection::Headers, overlay, Budget::RESPONSE)?
-                        .documents;
-                    Ok(rows.into_iter().map(|row| row.header.id).collect_vec())
-                })?
-            }
+            Candidates::Query(query) => query.run(plan, &mut writes.work)?,
         };
         let (returning, is_single) = (
             self.modification.returning,
@@ -224,10 +217,6 @@ impl<'a> Modifier<'a> {
         }
         Ok(OperationResult::Modified(Box::new(modified)))
     }
-}
-
-fn not_found(collection: &Collection, id: &DocumentId) -> Error {
-    core::Error::DocumentNotFound(collection.name.clone(), Box::new(id.clone())).into()
 }
 
 /// Updates `document`, whose row is `stored`, and plans its write.
@@ -332,22 +321,10 @@ fn only_id(predicate: &Predicate) -> Option<DocumentId> {
         Predicate::And(all) => all.iter().find_map(only_id),
         Predicate::Ranges(test) if test.path() == [Segment::Id] && !test.is_each() => {
             match test.ranges() {
-                [(Bound::Included(first), Bound::Included(last))] if first == last => {
-                    first[..].try_into().ok()
-                }
+                [only] => point(only)?[..].try_into().ok(),
                 _ => None,
             }
         }
         _ => None,
     }
-}
-
-/// Whether no option of a query can affect a result of one document.
-fn is_plain(query: &Query) -> bool {
-    query.order.is_empty()
-        && query.after.is_empty()
-        && query.skip == 0
-        && query.limit != Some(0)
-        && query.scan_budget != Some(0)
-        && !query.skip_unreadable
 }

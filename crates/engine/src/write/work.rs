@@ -10,13 +10,13 @@ use crate::query::{STEP_ROWS_MIN, STEPS_PER_ROW};
 /// The scan budgets that one attempt may spend.
 const BUDGETS_MAX: u64 = 4;
 
+fn default_budget(context: &Context) -> u64 {
+    context.options.scan_budget.max(STEP_ROWS_MIN)
+}
+
 /// Returns the rows that one attempt may read.
 pub(super) fn rows_max(context: &Context) -> u64 {
-    context
-        .options
-        .scan_budget
-        .max(STEP_ROWS_MIN)
-        .saturating_mul(BUDGETS_MAX)
+    default_budget(context).saturating_mul(BUDGETS_MAX)
 }
 
 /// The work so far, in steps of the evaluator.
@@ -24,13 +24,18 @@ pub(super) fn rows_max(context: &Context) -> u64 {
 pub(super) struct Work(u64);
 
 impl Work {
+    /// Spends the rows of one query. A budget above the default counts as one.
+    pub fn spend_query(&mut self, context: &Context, rows: u64) -> Result<()> {
+        self.spend_rows(context, rows.min(default_budget(context)))
+    }
+
     pub fn spend_rows(&mut self, context: &Context, rows: u64) -> Result<()> {
         self.spend_steps(context, rows.saturating_mul(STEPS_PER_ROW))
     }
 
     pub fn spend_steps(&mut self, context: &Context, steps: u64) -> Result<()> {
         self.0 = self.0.saturating_add(steps);
-        if self.0 / STEPS_PER_ROW / BUDGETS_MAX <= context.options.scan_budget.max(STEP_ROWS_MIN) {
+        if self.0 / STEPS_PER_ROW / BUDGETS_MAX <= default_budget(context) {
             return Ok(());
         }
         let text = format!(

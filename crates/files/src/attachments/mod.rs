@@ -127,17 +127,13 @@ impl Attached {
             .chunks(CHUNK_BYTES)
             .zip((offset..).step_by(CHUNK_BYTES));
         chunks
-            .map(|(bytes, offset)| self.chunk(entry, chunk_id(entry, offset), bytes))
+            .map(|(bytes, offset)| Ok(self.chunk(entry, chunk_id(entry, offset)?, bytes)))
             .collect()
     }
 
-    fn chunk(&self, entry: u64, id: Result<DocumentId>, bytes: &[u8]) -> Result<Operation> {
+    fn chunk(&self, entry: u64, id: DocumentId, bytes: &[u8]) -> Operation {
         let contents = [&entry.to_be_bytes()[..], bytes].concat();
-        Ok(Operation::insert(
-            self.definition.chunks.clone(),
-            Some(id?),
-            contents,
-        ))
+        Operation::insert(self.definition.chunks.clone(), Some(id), contents)
     }
 
     /// Returns the write that makes an entry expire.

@@ -3,13 +3,11 @@
 use bonsaidb_core::Result;
 use bonsaidb_core::connection::{AsyncConnection, Connection};
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_macros::twin;
 
 use super::schema::split_chunk;
 use super::{Attached, Attachment};
 
 #[doc(hidden)] // for HTTP, which makes them
-#[twin(methods)]
 impl Attached {
     pub async fn thumbnail_async<D: AsyncConnection>(
         &self,
@@ -25,15 +23,15 @@ impl Attached {
             .transpose()
     }
 
-    pub async fn store_thumbnail_async<D: AsyncConnection>(
+    pub fn store_thumbnail<D: Connection>(
         &self,
         file: &Attachment,
         pixels: u32,
         bytes: &[u8],
         database: &D,
     ) -> Result<()> {
-        let insert = self.chunk(file.id, id(file, pixels), bytes)?;
-        database.apply_transaction(insert.into()).await.map(drop)
+        let insert = self.chunk(file.id, id(file, pixels)?, bytes);
+        database.apply_transaction(insert.into()).map(drop)
     }
 }
 

@@ -75,13 +75,11 @@ fn describe_access(schematic: &Schematic, name: &CollectionName, described: &mut
     if let Some(scope) = schematic.rules(name).and_then(|rules| rules.scope.as_ref()) {
         described["scope"] = DisplayPath(scope.column.path()).to_string().into();
     }
-    let attachments = || schematic.attachments().iter();
-    if attachments().any(|one| one.documents == *name) {
+    let mut attachments = schematic.attachments().iter();
+    if attachments.any(|one| one.documents == *name) {
         described["attachments"] = true.into();
     }
-    if name.authority == "bonsaidb".into()
-        || attachments().any(|one| one.entries == *name || one.chunks == *name)
-    {
+    if name.authority == "bonsaidb".into() || schematic.holds_attachments(name) {
         described["internal"] = true.into();
     }
 }

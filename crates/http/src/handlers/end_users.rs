@@ -23,11 +23,7 @@ const PAGE_MAX: u16 = 1_000;
 async fn admin(context: &RequestContext<'_>) -> Result<AsyncDatabase> {
     let admin = unrestricted(context.storage).admin().await;
     if !admin.schematic().contains_collection::<EndUser>() {
-        return Err(Problem::new(
-            404,
-            "no-such-path",
-            "this program has no end users",
-        ));
+        return Err(Problem::no_such_path("this program has no end users"));
     }
     Ok(admin)
 }

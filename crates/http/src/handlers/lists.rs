@@ -183,7 +183,7 @@ fn next_link(target: &str, after: &str) -> String {
 /// Pages, of which the first one has been read.
 pub struct Pages {
     first: Option<Page>,
-    rest: Option<Box<dyn AsyncPages>>,
+    rest: Box<dyn AsyncPages>,
 }
 
 impl Pages {
@@ -191,10 +191,7 @@ impl Pages {
     pub async fn start(database: &AsyncDatabase, selection: Selection) -> Result<Self, Error> {
         let mut rest = database.read_in_pages(selection).await?;
         let first = rest.next_page().await?;
-        Ok(Self {
-            first,
-            rest: Some(rest),
-        })
+        Ok(Self { first, rest })
     }
 
     /// Returns the first page, unless it has been taken.
@@ -203,9 +200,9 @@ impl Pages {
     }
 
     pub async fn next_page(&mut self) -> Result<Option<Page>, Error> {
-        match (self.first.take(), &mut self.rest) {
-            (None, Some(rest)) => rest.next_page().await,
-            (first, _) => Ok(first),
+        match self.first.take() {
+            None => self.rest.next_page().await,
+            first => Ok(first),
         }
     }
 }

@@ -12,7 +12,7 @@ use super::{LoggedIn, Logins, Problem, Query, RequestContext, Response, Result};
 pub(super) fn logins<'a>(context: &RequestContext<'a>) -> Result<&'a dyn Logins> {
     context.access.logins.ok_or_else(|| {
         let detail = "these logins are only available over HTTP";
-        Problem::new(404, "no-such-path", detail)
+        Problem::no_such_path(detail)
     })
 }
 

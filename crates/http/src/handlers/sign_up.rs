@@ -23,7 +23,7 @@ const RECENT_LOGIN_S: u64 = 5 * 60;
 
 /// Returns the end users and the client's address, if the connection may carry passwords.
 fn begin<'a>(context: &RequestContext<'a>) -> Result<(&'a Arc<EndUsers>, Option<IpAddr>)> {
-    let disabled = || Problem::new(404, "no-such-path", "this server has no sign-up");
+    let disabled = || Problem::no_such_path("this server has no sign-up");
     Ok((
         context.access.end_users.ok_or_else(disabled)?,
         logins(context)?.confidential_address()?,

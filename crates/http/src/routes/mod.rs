@@ -450,7 +450,7 @@ pub fn find(method: Method, path: &str) -> Result<(&'static Route, Vec<String>)>
     let methods = methods(path);
     if methods.is_empty() {
         let detail = format!("the JSON API has nothing at `/api{path}`");
-        return Err(Problem::new(404, "no-such-path", detail));
+        return Err(Problem::no_such_path(detail));
     }
     let detail = format!("`{path}` takes {methods}");
     Err(Problem::new(405, "method-not-allowed", detail))

@@ -64,7 +64,7 @@ pub async fn add(
     let has_no_access = |session: &Session| {
         session.identity().is_none() && DESCRIBE.check(session, None, None).is_err()
     };
-    if let Some(server) = context.access.apis.and_then(Apis::server)
+    if let Some(server) = context.access.apis.map(Apis::server)
         && !context.storage.session().is_some_and(has_no_access)
     {
         for (name, schemas) in server.api_schemas() {
@@ -96,7 +96,7 @@ fn check(context: &RequestContext<'_>, database: Option<&str>) -> Result<(), Err
 /// Opens at most one database. The caller may not be allowed to list them, so the description never has its name.
 async fn first_database(context: &RequestContext<'_>) -> Option<AsyncDatabase> {
     check(context, None).ok()?;
-    let server = context.access.apis.and_then(Apis::server);
+    let server = context.access.apis.map(Apis::server);
     let storage = server.map_or(context.storage, |server| &server.state.storage);
     let databases = storage.list_databases().await.ok()?;
     let names = databases.iter().map(|database| &*database.name);

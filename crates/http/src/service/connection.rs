@@ -18,11 +18,11 @@ use tower::service_fn;
 use tower_http::compression::predicate::{Predicate, SizeAbove};
 use tower_http::compression::{Compression, CompressionLevel};
 
-use super::Http;
 use super::activity::{Activity, IDLE_TIMEOUT, RequestGuard};
 use super::body::{HttpBody, RequestBody, erase};
 use super::client::HttpClient;
 use super::write_timeout::WriteTimeout;
+use super::{Http, empty};
 
 /// The most concurrent requests on a connection of HTTP/2, and the unread bytes of each and of all.
 const STREAMS_MAX: u32 = 128;
@@ -118,9 +118,7 @@ impl Http {
                 Principal::Address(Limiter::address_of(caller.address(request.headers())));
             guard.stream = self.server.state.quotas.of(address).admit_connection().ok();
             if guard.stream.is_none() {
-                let mut refusal = Response::default();
-                *refusal.status_mut() = hyper::StatusCode::TOO_MANY_REQUESTS;
-                return refusal;
+                return empty(hyper::StatusCode::TOO_MANY_REQUESTS);
             }
         }
         let mut response = self.respond(caller, request).await;

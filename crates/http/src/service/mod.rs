@@ -136,7 +136,7 @@ impl Http {
             }
             path if self.settings.is_metrics_only => {
                 let detail = format!("there is nothing at `{path}`: this address is for /metrics");
-                return problem_response(Problem::new(404, "no-such-path", detail));
+                return problem_response(Problem::no_such_path(detail));
             }
             _ => {}
         }
@@ -178,7 +178,7 @@ impl Http {
             }
             _ => {
                 let detail = format!("there is nothing at `{path}`: the API is below /api");
-                problem_response(Problem::new(404, "no-such-path", detail))
+                problem_response(Problem::no_such_path(detail))
             }
         };
         let headers = response.headers_mut();

@@ -111,37 +111,6 @@ impl Storage {
             self.clone(),
         ))
     }
-
-    /// Has the owner execute a request on the catalog.
-    fn execute_remotely(&self, link: &Link, request: StorageRequest) -> core::Result<Response> {
-        if let StorageRequest::CreateDatabase { name, schema, .. } = &request {
-            crate::database_name::check_database_name(self, name)?;
-            self.schema(schema)?;
-        }
-        let response = link.call(Call::new(Operation::Storage(request), self.session()))?;
-        link.update_subscribers();
-        bonsaidb_wire::decode(&response)
-    }
-
-    /// Returns the storage with the files, for the session of this handle, or the other process that has them.
-    fn with_files(&self, link: &Link) -> Result<Result<Self, String>> {
-        let mut peer = link.acquire(false)?;
-        if peer.has_ended() {
-            link.disconnect();
-            peer = link.acquire(false)?;
-        }
-        let found = peer
-            .storage()
-            .cloned()
-            .ok_or_else(|| peer.owner.to_string());
-        link.release(peer);
-        Ok(found.map(|storage| Self {
-            session: (self.session().cloned())
-                .map(|session| Opaque::new(SessionHandle::fixed(session))),
-            keeps_open: self.keeps_open.clone(),
-            ..storage
-        }))
-    }
 }
 
 impl Database {
@@ -170,7 +139,13 @@ impl OwnerLink for Link {
     }
 
     fn execute(&self, guest: &Storage, request: StorageRequest) -> core::Result<Response> {
-        guest.execute_remotely(self, request)
+        if let StorageRequest::CreateDatabase { name, schema, .. } = &request {
+            crate::database_name::check_database_name(guest, name)?;
+            guest.schema(schema)?;
+        }
+        let response = self.call(Call::new(Operation::Storage(request), guest.session()))?;
+        self.update_subscribers();
+        bonsaidb_wire::decode(&response)
     }
 
     fn ask(&self, guest: &Storage, task: Task) -> core::Result<Vec<u8>> {
@@ -178,7 +153,22 @@ impl OwnerLink for Link {
     }
 
     fn files(&self, guest: &Storage) -> Result<Result<Storage, String>> {
-        guest.with_files(self)
+        let mut peer = self.acquire(false)?;
+        if peer.has_ended() {
+            self.disconnect();
+            peer = self.acquire(false)?;
+        }
+        let found = peer
+            .storage()
+            .cloned()
+            .ok_or_else(|| peer.owner.to_string());
+        self.release(peer);
+        Ok(found.map(|storage| Storage {
+            session: (guest.session().cloned())
+                .map(|session| Opaque::new(SessionHandle::fixed(session))),
+            keeps_open: guest.keeps_open.clone(),
+            ..storage
+        }))
     }
 
     fn catch_up(&self) -> core::Result<()> {

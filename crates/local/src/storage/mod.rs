@@ -139,7 +139,6 @@ impl Storage {
         let rebuilds_catalog = configuration.role == Role::Recovery;
         let storage = Self::of(&StorageState::open(
             configuration,
-            rebuilds_catalog,
             #[cfg(feature = "shared")]
             sharing,
         )?);

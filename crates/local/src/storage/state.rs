@@ -12,7 +12,7 @@ use crate::auth::grants::{Grants, grants_of};
 use crate::auth::{AccountStore, Auth, Proof, Sessions, Subscriptions};
 use crate::catalog::rebuild;
 use crate::cluster::Cluster;
-use crate::config::StorageConfiguration;
+use crate::config::{Role, StorageConfiguration};
 use crate::folder::LockedFolder;
 use crate::folder::holder::LockHolder;
 use crate::host::Host;
@@ -51,10 +51,9 @@ pub(crate) struct StorageState {
 }
 
 impl StorageState {
-    /// Opens a storage. `may_lack_catalog` is set when the caller rebuilds the catalog.
+    /// Opens a storage. In a recovery it may lack the catalog, which the caller rebuilds.
     pub fn open(
         mut configuration: StorageConfiguration,
-        may_lack_catalog: bool,
         #[cfg(feature = "shared")] sharing: Sharing,
     ) -> Result<Arc<Self>> {
         let writes_to_disk = configuration.folder.is_none()
@@ -71,7 +70,7 @@ impl StorageState {
         #[cfg(feature = "shared")]
         let control = sharing.listen(&*folder)?;
         let store = Store::open(locked.folder, locked.options)?;
-        if !may_lack_catalog {
+        if configuration.role != Role::Recovery {
             rebuild::check_admin_exists(&store, &locked.path)?;
         }
         let options = configuration.engine_options();

@@ -66,7 +66,7 @@ fn a_forged_own_write_tells_nothing_of_a_hidden_document() {
         let filler = <Issue as SerializedCollection>::serialize(&filler).unwrap();
         let read = Read::Query(Box::new(QueryRead {
             joined_writes: Vec::new(),
-            query: (Issue::find(&ann).filter(|i| i.author.eq(ANN)).into_query()).unwrap(),
+            query: Issue::find(&ann).filter(|i| i.author.eq(ANN)).into_query(),
             output: Output::Rows(Projection::Headers),
             writes: vec![
                 write(id, None, true),

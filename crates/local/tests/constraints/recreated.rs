@@ -47,7 +47,7 @@ fn every_kind_of_deletion_acts_and_an_overwrite_does_not() {
         |_| delete_team(1),
         |db| {
             let old = Team::find(db).filter(|t| t.name.eq("old"));
-            delete_teams(Target::Query(old.into_query().unwrap()))
+            delete_teams(Target::Query(old.into_query()))
         },
     ];
     let [old, new] = ["old", "new"].map(|name| Team {

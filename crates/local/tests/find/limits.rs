@@ -91,11 +91,8 @@ fn a_paused_query_resumes_without_a_gap() {
             .filter(|b| b.size.lt(30))
             .ordered(Order::parse_list(order).unwrap())
             .limit(99);
-        let (mut query, mut seen, mut pauses) = (
-            find.clone().scan_budget(25).into_query().unwrap(),
-            Vec::new(),
-            0,
-        );
+        let (mut query, mut seen, mut pauses) =
+            (find.clone().scan_budget(25).into_query(), Vec::new(), 0);
         query.pauses_at_budget = true;
         loop {
             let page = Page::try_from(
@@ -174,7 +171,7 @@ fn the_limits_of_one_document_are_errors_that_cannot_be_skipped() {
     .push_into(&db)
     .unwrap();
     let find = Text::find(&db).skip_unreadable();
-    let query = find.clone().into_query().unwrap();
+    let query = find.clone().into_query();
     fails_with(
         db.call(Request::Select(query.select(Projection::Fields(vec![
             vec![

@@ -66,9 +66,7 @@ fn an_unreadable_document_is_named_or_skipped_until_it_is_replaced() {
         expected
     );
     let query = ByTeam::search(&db, BROAD).skip_unreadable().into_query();
-    let page = db
-        .access()
-        .select(query.unwrap().select(Projection::Headers));
+    let page = db.access().select(query.select(Projection::Headers));
     assert_eq!(page.unwrap().damaged.len(), 1);
     drop(db);
     let mut first = None;

@@ -67,7 +67,7 @@ fn several_ids_and_operations_must_share_a_shard() {
     assert_eq!(deleted.unwrap()[0].header.id, second[1]);
 
     let with_write_of = |id: u64| {
-        let target = Target::Query(among(&first[..1]).into_query().unwrap());
+        let target = Target::Query(among(&first[..1]).into_query());
         let deletion = Modification::new(target, Mutation::Delete);
         let operations = vec![
             Operation::modify(Item::collection_name(), deletion),

@@ -265,17 +265,16 @@ fn the_scan_budget_applies() {
 }
 
 #[test]
-fn the_queries_of_a_transaction_share_a_limit() -> Result<()> {
+fn the_queries_of_a_transaction_share_a_limit() {
     let Fixture { db, .. } = &bank(&[0; 500]);
     let nothing = Account::find(db)
         .filter(|a| a.balance.eq(1))
         .scan_budget(1_000)
-        .into_query()?;
+        .into_query();
     let delete = Modification::new(Target::Query(nothing), Mutation::Delete);
     let operations = vec![Operation::modify(Account::collection_name(), delete); 1_000];
     assert!(matches!(
         Transaction { operations }.apply(db),
         Err(Error::LimitExceeded(text)) if text.contains("4 scan budgets")
     ));
-    Ok(())
 }

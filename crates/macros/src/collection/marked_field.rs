@@ -87,3 +87,30 @@ pub fn marks<'a>(input: &'a DeriveInput, name: &str) -> Vec<&'a Attribute> {
         .filter(|mark| mark.path().is_ident(name))
         .collect()
 }
+
+/// Returns the field that an attribute names, which serde must store.
+#[cfg(any(feature = "access", feature = "search"))]
+pub fn stored_field<'a>(input: &'a DeriveInput, name: &Ident) -> Result<&'a Field> {
+    use syn::ext::IdentExt;
+
+    let fields = crate::syntax::fields(input);
+    let names = fields.iter().filter_map(|field| field.ident.as_ref());
+    let message = match names
+        .clone()
+        .zip(&fields)
+        .find(|(other, _)| other.unraw() == name.unraw())
+    {
+        Some((_, field)) if crate::fields::is_skipped(field) => {
+            format!("serde skips `{name}`, so stored documents do not have it")
+        }
+        Some((_, field)) => return Ok(field),
+        None if fields.is_empty() => {
+            format!("there is no field `{name}`: use a struct with named fields")
+        }
+        None => {
+            let names: Vec<_> = names.map(|name| format!("`{name}`")).collect();
+            format!("there is no field `{name}`, but {}", names.join(", "))
+        }
+    };
+    Err(Error::new(name.span(), message))
+}

@@ -8,8 +8,10 @@ use syn::ext::IdentExt;
 use syn::parse::{Parse, ParseStream};
 use syn::{Attribute, DeriveInput, Error, Ident, Lit, Meta, Path, Result, Token};
 
+use super::marked_field::stored_field;
+use crate::definitions::impl_header;
 use crate::field_path::FieldPath;
-use crate::fields::{is_skipped, unsupported};
+use crate::fields::unsupported;
 use crate::syntax::{fields, last_segment, option_content};
 
 const EXAMPLE: &str = "`#[search(title ^ 3, body, language = english)]`";
@@ -29,14 +31,10 @@ pub fn expand(
     core: &Path,
     marks: &[&Attribute],
 ) -> (TokenStream, TokenStream) {
-    let (ident, (generics, type_generics, bounds)) =
-        (&input.ident, input.generics.split_for_impl());
     let statement =
         Arguments::read(input, marks).and_then(|arguments| arguments.define(input, core));
-    let marker = quote! {
-        #[automatically_derived]
-        impl #generics #core::search::HasSearchIndex for #ident #type_generics #bounds {}
-    };
+    let header = impl_header(input, &quote!(#core::search::HasSearchIndex));
+    let marker = quote!(#header {});
     (statement.unwrap_or_else(Error::into_compile_error), marker)
 }
 
@@ -204,8 +202,7 @@ fn hundredths(decimal: &str) -> Option<u32> {
 /// Returns the expression of a field's typed path, or an error where that of the compiler would be obscure.
 fn typed_path(input: &DeriveInput, path: &FieldPath) -> Result<TokenStream> {
     let FieldPath { first, nested } = path;
-    let fields = fields(input);
-    let names = fields.iter().filter_map(|field| field.ident.as_ref());
+    let field = stored_field(input, first)?;
     let is_list = |ty| {
         last_segment(option_content(ty).unwrap_or(ty)).is_some_and(|(name, _)| {
             ["Vec", "VecDeque", "BTreeSet", "HashSet"]
@@ -213,29 +210,16 @@ fn typed_path(input: &DeriveInput, path: &FieldPath) -> Result<TokenStream> {
                 .any(|list| name == list)
         })
     };
-    let message = match names
-        .clone()
-        .zip(&fields)
-        .find(|(name, _)| name.unraw() == first.unraw())
-    {
-        None => {
-            let names: Vec<_> = names.map(|name| format!("`{name}`")).collect();
-            format!("there is no field `{first}`, but {}", names.join(", "))
-        }
-        Some((_, field)) if is_skipped(field) => {
-            format!("serde skips `{first}`, so stored documents do not have it")
-        }
-        Some((_, field)) if !nested.is_empty() && is_list(&field.ty) => format!(
+    if !nested.is_empty() && is_list(&field.ty) {
+        let message = format!(
             "a path cannot enter the elements of `{first}`: keep their texts in a `Vec<String>`, \
              or in a collection of their own"
-        ),
-        Some((name, _)) => {
-            let mut name = name.clone();
-            name.set_span(first.span());
-            return Ok(quote_spanned!(first.span()=> __root::<Self>().#name #(.#nested)*));
-        }
-    };
-    Err(Error::new(first.span(), message))
+        );
+        return Err(Error::new(first.span(), message));
+    }
+    let mut name = field.ident.as_ref().unwrap_or(first).clone();
+    name.set_span(first.span());
+    Ok(quote_spanned!(first.span()=> __root::<Self>().#name #(.#nested)*))
 }
 
 #[cfg(test)]

@@ -19,7 +19,8 @@ use bonsaidb_engine::documents::{Packing, overflow, packed};
 use bonsaidb_engine::idempotency::IDEMPOTENCY_TABLE;
 use bonsaidb_engine::kv::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
 use bonsaidb_engine::tables::{
-    META_TABLE, change_log_table, greatest_id_key, overflow_table, stored_collections, table_name,
+    META_TABLE, change_log_table, greatest_id_key, has_row, overflow_table, stored_collections,
+    table_name,
 };
 use bonsaidb_engine::views::stored_views;
 use bonsaidb_local::Error;
@@ -207,7 +208,7 @@ impl Repair<'_> {
 
     /// Records a document as lost if it is missing.
     fn find_lost(&self, documents: TableId, id: &[u8], lost: &mut LostDocuments) -> Result<()> {
-        if !self.snapshot.visit_value(documents, id, &mut |_| ())? {
+        if !has_row(self.snapshot, documents, id)? {
             lost.add(id);
         }
         Ok(())
@@ -269,7 +270,7 @@ impl Repair<'_> {
         };
         let (mut kept, mut lost) = (0, 0);
         for TableKey { table, key } in &self.salvaged.damaged {
-            if table == KEYS_TABLE && !self.snapshot.visit_value(keys, key, &mut |_| ())? {
+            if table == KEYS_TABLE && !has_row(self.snapshot, keys, key)? {
                 lost += 1;
             }
         }
@@ -284,9 +285,7 @@ impl Repair<'_> {
             };
             kept += 1;
             if let Some(expiration) = expiration
-                && !self
-                    .snapshot
-                    .visit_value(expirations, &expiration, &mut |_| ())?
+                && !has_row(self.snapshot, expirations, &expiration)?
             {
                 changes.push(Change::Add(expirations, expiration));
             }

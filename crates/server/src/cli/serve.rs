@@ -157,8 +157,7 @@ impl<B: Backend> Serve<B> {
 
 impl Serve {
     /// Installs the logger, and raises the limit of open files, since each connection takes one.
-    #[doc(hidden)]
-    pub fn prepare_process(&self) {
+    fn prepare_process(&self) {
         self.log.install();
         if let Err(error) =
             bonsaidb_local::internal::vfs::platform::machine::raise_open_file_limit()

@@ -161,10 +161,7 @@ impl Connection {
             return Err(Error::protocol("only a request for a database has types"));
         };
         // A session that may do nothing there gets no work done, and does not learn whether the database exists.
-        limits::hide_database(storage, name, || {
-            let request = decode::<Request>(envelope.operation)?;
-            request.needs().check(storage.session(), name)
-        })?;
+        limits::hide_database(storage, name, envelope.operation)?;
         limits::check_name(name)?;
         let database = storage.database_by_name(name).await?;
         (self.types).learn(header, database.schematic().caller_types())

@@ -3,13 +3,13 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{HasSession, Session};
-use bonsaidb_core::internal::request::Needs;
+use bonsaidb_core::internal::request::{Needs, Request};
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, KeyValueAction, PubSubAction,
     database_resource_name,
 };
 use bonsaidb_local::AsyncStorage;
-use bonsaidb_wire::decode_prefix;
+use bonsaidb_wire::{decode, decode_prefix};
 
 use super::channel::UNPRIVILEGED_PENDING_BYTES;
 
@@ -62,7 +62,7 @@ pub(super) fn is_permitted_write(storage: &AsyncStorage, database: &str, prefix:
     }
 }
 
-/// The first variants of [`Request`](bonsaidb_core::internal::request::Request), which alone may be long, without their fields.
+/// The first variants of [`Request`], which alone may be long, without their fields.
 #[derive(Debug, serde::Deserialize)]
 enum LargeRequest {
     Write,
@@ -96,14 +96,18 @@ impl LargeRequest {
     }
 }
 
-/// Fails for a session that may do nothing in a database, with the refusal of `check`. So it cannot learn whether the database exists.
+/// Fails for a session that may do nothing in a database, with the refusal of its request. So it cannot learn whether the database exists.
 pub(super) fn hide_database(
     storage: &AsyncStorage,
     name: &str,
-    check: impl FnOnce() -> Result<(), Error>,
+    request: &[u8],
 ) -> Result<(), Error> {
     let access = Needs::Anything.check(storage.session(), name);
-    access.or_else(|refusal| check().and(Err(refusal)))
+    access.or_else(|refusal| {
+        let request = decode::<Request>(request)?;
+        request.needs().check(storage.session(), name)?;
+        Err(refusal)
+    })
 }
 
 /// The longest name of a database, which is that of a folder.

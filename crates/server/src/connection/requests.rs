@@ -128,11 +128,8 @@ impl Connection {
                 let served = self.serve_database(id, body, &envelope, &storage, caller, request);
                 let served = meter.run(pin!(served)).await;
                 served.map(Reply::Whole).or_else(|error| {
-                    let request = || decode::<Request>(envelope.operation);
                     let name = envelope.database.unwrap_or_default();
-                    limits::hide_database(&storage, name, || {
-                        request()?.needs().check(storage.session(), name)
-                    })?;
+                    limits::hide_database(&storage, name, envelope.operation)?;
                     Err(error.into())
                 })
             }

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 
-use bonsaidb_core::{Error, Result};
+use bonsaidb_core::Error;
 use bonsaidb_engine::sync::{read, write};
 use bonsaidb_local::statistics::Histogram;
 use bonsaidb_wire::Fault;
@@ -111,12 +111,6 @@ impl Outcome {
             Self::Failed => "failed",
             Self::Cancelled => "cancelled",
         }
-    }
-}
-
-impl<T> From<&Result<T>> for Outcome {
-    fn from(result: &Result<T>) -> Self {
-        result.as_ref().err().map_or(Self::Ok, Self::of_error)
     }
 }
 
@@ -292,10 +286,10 @@ mod tests {
 
     #[test]
     fn only_server_errors_count_as_failures() {
-        let of = |error: Error| Outcome::from(&Err::<(), _>(error));
+        let of = |error: Error| Outcome::from(&Err::<(), _>(Fault::from(error)));
         assert_eq!(of(Error::CollectionNotFound), Outcome::Refused);
         assert_eq!(of(Error::DiskFull(String::new())), Outcome::Failed);
         assert_eq!(of(Error::other("view", "it panicked")), Outcome::Failed);
-        assert_eq!(Outcome::from(&Ok::<_, Error>(())), Outcome::Ok);
+        assert_eq!(Outcome::from(&Ok::<_, Fault>(())), Outcome::Ok);
     }
 }

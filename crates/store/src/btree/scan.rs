@@ -25,8 +25,6 @@ use crate::ids::TableId;
 use crate::metadata::WAL_POSITION_KEY;
 use crate::rows::{split_row_key, verify_row_value};
 
-/// Set in the numbers of node-local tables.
-const NODE_BIT: u32 = 1 << 31;
 /// An upper bound on the number of tables in a database.
 const TABLES_MAX: u32 = 1 << 20;
 
@@ -357,7 +355,7 @@ impl<'f> Scan<'f> {
             .get(Leaf::new(&first).field_start(0)..)
             .and_then(split_row_key);
         let is_possible = used_bytes(&first)? <= u16::MAX.into()
-            || first_key?.0.as_u32() & !NODE_BIT <= TABLES_MAX;
+            || first_key?.0.as_u32() & !TableId::NODE_FIRST.as_u32() <= TABLES_MAX;
         let page = is_possible.then(|| self.read_rest(block, first))??;
         Leaf::new(&page).has_intact_row().then_some(page)
     }

@@ -115,32 +115,10 @@ impl Memtable {
 
     /// Adds a write set under an unpublished version.
     pub(crate) fn add(&self, writes: &Writes, version: u64) {
-        let rows = writes.tables().flat_map(|(table, rows)| {
+        let mut rows = writes.tables().flat_map(|(table, rows)| {
             rows.iter()
                 .map(move |(key, effect)| (table, &key[..], value_of(effect)))
         });
-        self.add_rows(rows, version);
-    }
-
-    /// Like `add`, for the rows of a WAL record. Their keys must be distinct.
-    pub(crate) fn add_replayed<'w>(
-        &self,
-        rows: impl Iterator<Item = (TableId, &'w [u8], Option<&'w [u8]>)>,
-        version: u64,
-    ) {
-        for (table, key, value) in rows {
-            let effect = value.map_or(Effect::Delete, |value| Effect::Put(value.into()));
-            with_row_key(table, key, |key| {
-                self.add_batch(key, &[(0..key.len(), value_of(&effect))], version);
-            });
-        }
-    }
-
-    fn add_rows<'w>(
-        &self,
-        mut rows: impl Iterator<Item = (TableId, &'w [u8], Value<'w>)>,
-        version: u64,
-    ) {
         let (mut keys, mut batch) = (Vec::with_capacity(256), Vec::with_capacity(8));
         loop {
             for (table, key, value) in rows.by_ref().take(BATCH_ROWS) {
@@ -155,6 +133,20 @@ impl Memtable {
             self.add_batch(&keys, &batch, version);
             keys.clear();
             batch.clear();
+        }
+    }
+
+    /// Like `add`, for the rows of a WAL record. Their keys must be distinct.
+    pub(crate) fn add_replayed<'w>(
+        &self,
+        rows: impl Iterator<Item = (TableId, &'w [u8], Option<&'w [u8]>)>,
+        version: u64,
+    ) {
+        for (table, key, value) in rows {
+            let effect = value.map_or(Effect::Delete, |value| Effect::Put(value.into()));
+            with_row_key(table, key, |key| {
+                self.add_batch(key, &[(0..key.len(), value_of(&effect))], version);
+            });
         }
     }
 

@@ -126,8 +126,7 @@ impl Entry {
         match &self.content {
             Content::Writes(set) => {
                 for_each_write(&set.writes, |table, key, value| {
-                    let effect =
-                        value.map_or(Effect::Delete, |value| Effect::Put(value.to_vec().into()));
+                    let effect = value.map_or(Effect::Delete, |value| Effect::Put(value.into()));
                     writes.set(table, key, effect);
                 })?;
                 // An empty write set would get no index.

@@ -65,8 +65,8 @@ impl SystemRows {
     pub(super) fn is_created_in_wal(&self, id: TableId) -> bool {
         let (meta, first) = (id.scope().meta_table(), id.scope().first_table());
         let next = self.0.get(&to_row_key(meta, NEXT_TABLE_KEY));
-        let next = next.and_then(|(_, next)| number(next));
-        id >= next.map_or(first, TableId::new)
+        let next = next.and_then(|(_, next)| TableId::from_bytes(next));
+        id >= next.unwrap_or(first)
     }
 
     /// Returns whether the file's WAL position is certain.
@@ -115,7 +115,7 @@ impl SystemRows {
     /// Returns the dropped tables that may still have rows.
     pub(super) fn dropped(&self) -> BTreeSet<TableId> {
         let rows = self.rows().filter(|(table, ..)| *table == TableId::DROPPED);
-        let dropped = rows.filter_map(|(_, key, _)| number(key).map(TableId::new));
+        let dropped = rows.filter_map(|(_, key, _)| TableId::from_bytes(key));
         dropped.collect()
     }
 
@@ -124,7 +124,7 @@ impl SystemRows {
         let dropped = self.dropped();
         let rows = self.rows().filter(|(table, ..)| is_catalog(*table));
         let names = rows.filter_map(|(_, name, id)| {
-            let id = TableId::new(number(id)?);
+            let id = TableId::from_bytes(id)?;
             Some((id, String::from_utf8(name.to_vec()).ok()?))
         });
         names.filter(|(id, _)| !dropped.contains(id)).collect()
@@ -135,7 +135,7 @@ impl SystemRows {
         let mut stale = self.0.iter().filter(|(_, (is_certain, _))| !is_certain);
         stale.any(|(row_key, (_, id))| {
             split_row_key(row_key).is_some_and(|(table, _)| is_catalog(table))
-                && number(id).is_some_and(|id| has_rows(TableId::new(id)))
+                && TableId::from_bytes(id).is_some_and(&mut has_rows)
         })
     }
 

@@ -4,7 +4,6 @@
 use super::{Draft, WriteKind};
 use crate::environment;
 use crate::ids::Sequence;
-use crate::write_set::Effect;
 
 /// The range of the random jump that separates two copies whose clocks are behind their sequence.
 const JUMP_MAX: u64 = 1 << 24;
@@ -35,7 +34,7 @@ impl Timeline {
             let now = u64::try_from(environment::unix_time().as_micros()).unwrap_or_default();
             let base = next_base(last.as_u64(), now);
             let key = [prefix, &base.to_be_bytes(), &last.as_u64().to_be_bytes()].concat();
-            draft.writes.set(table, key, Effect::Put(Vec::new().into()));
+            draft.writes.put(table, &key, &[]);
             draft.sequence_min = Sequence::from(base);
         }
         if draft.sequence_min > last {

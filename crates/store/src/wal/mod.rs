@@ -413,7 +413,7 @@ impl Wal {
         let mut writer = lock(&self.writer);
         let is_intact = writer.close();
         let is_recorded = self.sync_manifest().is_ok();
-        let has_failed = lock(&self.queue).close(Error::Closed);
+        let has_failed = lock(&self.queue).close();
         self.remove_obsolete();
         let retention = lock(&self.retention);
         let last = retention.last_with_header().unwrap_or(0);

@@ -143,9 +143,9 @@ impl Queue {
     }
 
     /// Refuses new records. Returns whether the queue was already poisoned or closed.
-    pub(super) fn close(&mut self, cause: Error) -> bool {
+    pub(super) fn close(&mut self) -> bool {
         let has_failed = self.failure.is_some();
-        self.failure.get_or_insert_with(|| Arc::new(cause));
+        self.failure.get_or_insert_with(|| Arc::new(Error::Closed));
         has_failed
     }
 

@@ -98,14 +98,11 @@ pub(super) fn run<D: Destination>(
         },
         has_numbered: positions.iter().any(|position| position.has_numbered),
         commit: Commit {
-            is_atomic: false,
-            pending: None,
             existing: settings.existing,
             skips_reference_checks: settings.skips_reference_checks,
             precedes_targets: settings.precedes_targets,
             checkpoints,
-            end: Checkpoint::default(),
-            announced: None,
+            ..Commit::default()
         },
     };
     let (sender, jobs) = sync_channel(READ_AHEAD);

@@ -70,8 +70,7 @@ mod behaviours_async {
             .unwrap();
         let query = Note::find_async(&db)
             .filter(|n| n.tags.contains("a"))
-            .into_query()
-            .unwrap();
+            .into_query();
         let (mut watch, moment) = (
             FilterWatch::new(query.collection, query.filter),
             Duration::from_millis(20),

@@ -1,6 +1,6 @@
 //! The validation of access rules against their schema.
 
-use super::{CONDITIONAL_READS_MAX, Grant, Group, MembershipDefinition, Rules};
+use super::{CONDITIONAL_READS_MAX, Grant, Group, MembershipDefinition, Rules, partitions};
 use crate::catalog::Schematic;
 use crate::catalog::foreign_key::{ForeignKey, OnDelete};
 use crate::value::key::KeyEncoding;
@@ -20,8 +20,7 @@ pub(in crate::catalog) fn check(schematic: &Schematic) -> Result<()> {
         let problem = scope_problem(schematic, rules)
             .or_else(|| parent_problem(schematic, collection, rules))
             .or_else(|| {
-                let conditional = rules.read.iter().filter(|grant| !grant.when.is_empty());
-                (conditional.count() > CONDITIONAL_READS_MAX).then(|| {
+                (partitions::conditional(rules).count() > CONDITIONAL_READS_MAX).then(|| {
                     format!("has more than {CONDITIONAL_READS_MAX} grants with `when` in `read`")
                 })
             })

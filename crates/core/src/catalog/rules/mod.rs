@@ -11,7 +11,7 @@ pub(super) use self::check::check;
 use crate::Result;
 use crate::catalog::Schematic;
 use crate::expr::evaluate::Column;
-use crate::value::document::Revision;
+use crate::value::document::short_digest;
 use crate::value::names::{CollectionName, ViewName};
 
 /// The most grants with a condition in `read`. A search has a partition for each combination.
@@ -224,8 +224,7 @@ pub(super) fn partition_searches(schematic: &mut Schematic) -> Result<()> {
             for column in rules.read_columns() {
                 column.append_fingerprint(&mut inputs)?;
             }
-            let hash = Revision::new(&inputs).sha256;
-            let version = u64::from_le_bytes(std::array::from_fn(|at| hash[at]));
+            let version = short_digest(&inputs);
             (search.fingerprint, search.within) = (search.fingerprint ^ version, None);
             if rules.read.iter().any(|grant| grant.user().is_some()) {
                 partitions::add_readers_index(schematic, &name, rules, version)?;

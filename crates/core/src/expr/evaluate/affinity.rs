@@ -11,7 +11,7 @@ use super::{Column, Evaluator};
 use crate::expr::syntax::{Comparison, DisplayPath};
 use crate::value::key::decimal;
 use crate::value::serialization::Value;
-use crate::value::time_text::{NANOS_PER_SECOND, parse_date_time, parse_instant};
+use crate::value::time_text::{NANOS_PER_SECOND, parse_as_utc};
 use crate::{Error, Result};
 
 /// The most decimal places, as in a key.
@@ -127,9 +127,7 @@ fn spelt_key(text: &str) -> Option<Vec<u8>> {
     let mut key = Vec::new();
     // Text such as `1-2-3` is no date.
     let time = Some(text).filter(|text| text.len() >= "2030-01-01".len());
-    if let Some((seconds, nanos)) =
-        time.and_then(|time| parse_instant(time).or_else(|| parse_date_time(time)))
-    {
+    if let Some((seconds, nanos)) = time.and_then(parse_as_utc) {
         dynamic::time(seconds * NANOS_PER_SECOND + nanos, &mut key);
         return Some(key);
     }

@@ -416,7 +416,7 @@ pub(super) fn compare(
         slots.require_stored(column.path(), literals, &binder.fuel)?;
     }
     let predicate = if column.is_untyped {
-        column.is_ordered = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
+        column.is_ordered = comparison.is_order();
         let positive = if column.is_ordered {
             comparison
         } else {
@@ -442,7 +442,7 @@ fn compare_fields(
     mut right: Column,
 ) -> Result<Predicate> {
     let is_same_type = left.leaf.id().is_some() && left.leaf.id() == right.leaf.id();
-    let is_order = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
+    let is_order = comparison.is_order();
     if !is_same_type && left.is_compared_as_decimal(&right) {
         return Ok(Residual::Numbers(left, comparison, Box::new(right)).into());
     }

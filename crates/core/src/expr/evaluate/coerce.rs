@@ -88,7 +88,7 @@ impl Column {
         literal: &Literal,
         ranges: &mut Vec<KeyRange>,
     ) -> Result<()> {
-        let is_order = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
+        let is_order = comparison.is_order();
         if is_order {
             // Of a field in serde's buffer, only the stored number or time can be meant.
             self.require_order_unless(match literal {
@@ -359,8 +359,7 @@ impl Column {
         let layout = self
             .layout()
             .filter(|layout| matches!(layout, KeyLayout::Date | KeyLayout::DateTime))?;
-        let (seconds, nanos) =
-            time_text::parse_instant(written).or_else(|| time_text::parse_date_time(written))?;
+        let (seconds, nanos) = time_text::parse_as_utc(written)?;
         let utc = time_text::date_time_text(seconds, nanos);
         Some(
             match utc.split_once('T').filter(|_| layout == KeyLayout::Date) {

@@ -8,6 +8,7 @@ use bonsaidb_collections::IteratorExt;
 use super::Evaluator;
 use crate::expr::reflect::{Levels, Role, Shape};
 use crate::expr::syntax::{Filter, Segment, Test};
+use crate::value::unordered_hash::fnv;
 
 /// The fields in which two revisions of a document may differ.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -113,8 +114,7 @@ impl FieldBits {
 
 /// Hashes a name by FNV-1a. The result is part of the file format.
 fn bits_of(name: &str) -> u32 {
-    let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
-    let hash = name.bytes().chain([0; 2]).fold(0xcbf2_9ce4_8422_2325, mix);
+    let hash = fnv(name.bytes().chain([0; 2]));
     [32, 40, 48]
         .iter()
         .fold(0, |bits, shift| bits | 1 << (hash >> shift & 31))

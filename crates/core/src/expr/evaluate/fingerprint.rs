@@ -15,7 +15,7 @@ use super::{Column, Evaluator, Predicate, RangeTest};
 use crate::Result;
 use crate::expr::reflect::{Levels, Role, Structure};
 use crate::expr::syntax::Segment;
-use crate::value::document::Revision;
+use crate::value::document::short_digest;
 use crate::value::serialization;
 use crate::value::types::{Absent, Field, Struct, Type};
 
@@ -28,8 +28,7 @@ impl Evaluator {
         };
         let mut bytes = Vec::new();
         column.append_fingerprint(&mut bytes)?;
-        let hash = Revision::new(&bytes).sha256;
-        Ok(u64::from_le_bytes(std::array::from_fn(|at| hash[at])))
+        Ok(short_digest(&bytes))
     }
 }
 

@@ -35,16 +35,9 @@ impl Evaluator {
         let fields = named.map(|(number, member)| NamedField {
             name: member.name(),
             rust_name: member.rust_name(),
-            layout: layout(structure.type_of(number)),
+            layout: (structure.type_of(number).required().key()).map(|key| (key.layout)()),
             is_natural_id: natural_id == Some(member.rust_name()),
         });
         fields.collect()
     }
-}
-
-fn layout(mut of: Levels) -> Option<KeyLayout> {
-    while matches!(of.shape(), Shape::Option(_) | Shape::Pointer(_)) {
-        of = of.element();
-    }
-    of.key().map(|key| (key.layout)())
 }

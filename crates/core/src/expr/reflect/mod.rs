@@ -100,6 +100,15 @@ impl Levels {
         Self(self.0.get(1..).unwrap_or_default())
     }
 
+    /// Returns the type inside of options and pointers.
+    #[cfg(feature = "json")]
+    pub fn required(mut self) -> Self {
+        while matches!(self.shape(), Shape::Option(_) | Shape::Pointer(_)) {
+            self = self.element();
+        }
+        self
+    }
+
     pub fn id(self) -> Option<TypeId> {
         self.codec().map(|codec| (codec.id)())
     }

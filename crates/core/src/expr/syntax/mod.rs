@@ -98,6 +98,13 @@ pub enum Comparison {
     GreaterOrEqual,
 }
 
+impl Comparison {
+    /// Returns whether it tests the order of its operands, and not their equality.
+    pub const fn is_order(self) -> bool {
+        !matches!(self, Self::Equal | Self::NotEqual)
+    }
+}
+
 /// A sort key that the compiler has not checked, for [`Find::ordered`](crate::find::Find::ordered).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Order {

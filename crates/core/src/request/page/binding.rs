@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::catalog::{Schematic, Serialized};
 use crate::expr::evaluate::Column;
-use crate::expr::syntax::{Comparison, Expression, Filter, Literal, Number, Order, Segment, Test};
+use crate::expr::syntax::{Expression, Filter, Literal, Number, Order, Segment, Test};
 use crate::request::query::{Query, SerializedQueryKey, ViewQuery};
 use crate::value::names::CollectionName;
 
@@ -65,13 +65,9 @@ impl Binding {
     }
 }
 
-const fn is_bound(comparison: Comparison) -> bool {
-    !matches!(comparison, Comparison::Equal | Comparison::NotEqual)
-}
-
 fn is_id_bound(filter: &Filter) -> bool {
     matches!(filter, Filter::Field(path, Test::Compare(comparison, _))
-        if is_bound(*comparison) && *path == [Segment::Id])
+        if comparison.is_order() && *path == [Segment::Id])
 }
 
 /// A hash that is the same in every process. Most queries compute it, so it takes a word at a time, and allocates nothing.
@@ -113,7 +109,7 @@ impl State {
             Filter::Field(path, test) => {
                 match test {
                     Test::Compare(comparison, _) | Test::CompareField(comparison, _)
-                        if is_bound(*comparison) =>
+                        if comparison.is_order() =>
                     {
                         self.add_bound(path);
                     }
@@ -185,13 +181,13 @@ impl State {
         match test {
             Test::Compare(comparison, literal) => {
                 discriminant(comparison).hash(self);
-                if !is_bound(*comparison) {
+                if !comparison.is_order() {
                     self.add_literal(literal);
                 }
             }
             Test::CompareField(comparison, path) => {
                 discriminant(comparison).hash(self);
-                if is_bound(*comparison) {
+                if comparison.is_order() {
                     self.add_bound(path);
                 } else {
                     self.add_path(path);

@@ -81,10 +81,7 @@ impl Query {
     /// Adds a condition to the filter.
     #[must_use]
     pub fn and(mut self, filter: Filter) -> Self {
-        self.filter = match self.filter {
-            Filter::And(all) if all.is_empty() => filter,
-            before => before & filter,
-        };
+        self.filter = self.filter & filter;
         self
     }
 

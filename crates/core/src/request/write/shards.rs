@@ -4,6 +4,7 @@ use bonsaidb_collections::{IteratorExt, LiteMap};
 
 use super::{Command, Operation, Target, Transaction};
 use crate::value::document::DocumentId;
+use crate::value::unordered_hash::fnv;
 
 /// The most pushes of a bulk insert that stay in one transaction.
 const UNSPREAD_PUSHES_MAX: usize = 1_000;
@@ -28,9 +29,7 @@ impl DocumentId {
     #[must_use]
     pub fn shard(&self, shards: u16) -> u16 {
         // FNV-1a, then the finalizer of MurmurHash3, so that ids with a pattern spread as well.
-        let mut hash = self.iter().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
-            (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3)
-        });
+        let mut hash = fnv(self.iter().copied());
         for factor in [0xff51_afd7_ed55_8ccd, 0xc4ce_b9fe_1a85_ec53] {
             hash = (hash ^ (hash >> 33)).wrapping_mul(factor);
         }

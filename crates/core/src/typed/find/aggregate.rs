@@ -25,7 +25,7 @@ use crate::typed::schema::reductions::Summand;
 impl<Cn: AsyncLowLevelConnection, C: 'static> AsyncFind<'_, Cn, C> {
     /// Returns whether there is a document. It stops at the first.
     pub async fn exists(mut self) -> Result<bool> {
-        self.query = self.query.map(only_first);
+        self.query = only_first(self.query);
         Ok(self.count().await? > 0)
     }
 
@@ -84,12 +84,7 @@ impl<Cn: AsyncLowLevelConnection, C: 'static> AsyncFind<'_, Cn, C> {
 
     /// Runs [`count`](Self::count), and returns its plan and its counters instead.
     pub async fn explain_count(self) -> Result<Explanation> {
-        explain_async(
-            &*self.connection,
-            self.query?,
-            Some(Aggregate::Count.into()),
-        )
-        .await
+        explain_async(&*self.connection, self.query, Some(Aggregate::Count.into())).await
     }
 
     /// Runs [`aggregate`](Self::aggregate), and returns its plan and its counters instead.
@@ -99,14 +94,14 @@ impl<Cn: AsyncLowLevelConnection, C: 'static> AsyncFind<'_, Cn, C> {
     ) -> Result<Explanation> {
         let mut aggregation = Aggregation::default();
         functions(root::<C>()).push_to(&mut aggregation.aggregates);
-        explain_async(&*self.connection, self.query?, Some(aggregation)).await
+        explain_async(&*self.connection, self.query, Some(aggregation)).await
     }
 
     #[allow(clippy::needless_pass_by_value)] // a reference would need `Sync` in a future
     async fn compute<A: Aggregates<C>>(self, functions: A) -> Result<A::Output> {
         let mut aggregation = Aggregation::default();
         functions.push_to(&mut aggregation.aggregates);
-        let groups = read_groups_async(&self.connection, self.query?, aggregation).await?;
+        let groups = read_groups_async(&self.connection, self.query, aggregation).await?;
         functions.decode(&mut &groups.first().ok_or_else(mismatch)?.results[..])
     }
 }

@@ -28,7 +28,7 @@ pub trait Findable: Collection + Sized + 'static {
     fn find_async<Cn: AsyncLowLevelConnection>(connection: &Cn) -> AsyncFind<'_, Cn, Self> {
         AsyncFind {
             connection: ConnectionRef::Borrowed(connection),
-            query: Ok(Query::new(typed_name::<Self>())),
+            query: Query::new(typed_name::<Self>()),
             collection: PhantomData,
         }
     }
@@ -56,8 +56,7 @@ impl<C: Collection + 'static> Findable for C {}
 #[twin(optional)]
 pub struct AsyncFind<'a, Cn, C> {
     pub(crate) connection: ConnectionRef<'a, Cn>,
-    /// An error is deferred until the query runs.
-    pub(crate) query: Result<Query>,
+    pub(crate) query: Query,
     collection: PhantomData<fn() -> C>,
 }
 
@@ -83,7 +82,7 @@ impl<Cn, C: 'static> AsyncFind<'_, Cn, C> {
     }
 
     pub(super) fn and(mut self, filter: Filter) -> Self {
-        self.query = self.query.map(|query| query.and(filter));
+        self.query = self.query.and(filter);
         self
     }
 
@@ -93,9 +92,8 @@ impl<Cn, C: 'static> AsyncFind<'_, Cn, C> {
     where
         Cn: HasSchema,
     {
-        if let Ok(query) = &self.query
-            && let Ok(evaluator) = self.connection.schematic().evaluator(&query.collection)
-        {
+        let schematic = self.connection.schematic();
+        if let Ok(evaluator) = schematic.evaluator(&self.query.collection) {
             resolve(&evaluator);
         }
     }
@@ -153,19 +151,13 @@ impl<Cn, C: 'static> AsyncFind<'_, Cn, C> {
     }
 
     /// Returns the untyped form.
-    ///
-    /// # Errors
-    ///
-    /// An error that an earlier method has deferred.
     #[doc(hidden)]
-    pub fn into_query(self) -> Result<Query> {
+    pub fn into_query(self) -> Query {
         self.query
     }
 
     fn with(mut self, change: impl FnOnce(&mut Query)) -> Self {
-        if let Ok(query) = &mut self.query {
-            change(query);
-        }
+        change(&mut self.query);
         self
     }
 }
@@ -210,7 +202,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
     /// Returns the ids and revisions of the documents.
     pub async fn headers(self) -> Result<Vec<CollectionHeader<C::PrimaryKey>>> {
         let page =
-            super::select::read_async(&self.connection, self.query?, Projection::Headers).await?;
+            super::select::read_async(&self.connection, self.query, Projection::Headers).await?;
         page.documents
             .into_iter()
             .map(|document| document.header.try_into())
@@ -233,7 +225,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
 
     /// Runs the query for its documents, and returns its plan and its counters instead.
     pub async fn explain(self) -> Result<Explanation> {
-        super::aggregate::explain_async(&*self.connection, self.query?, None).await
+        super::aggregate::explain_async(&*self.connection, self.query, None).await
     }
 
     /// Returns the same query on a clone of the connection. What it includes is added to `targets`.

@@ -30,9 +30,8 @@ impl<'a, Cn, C: 'static> AsyncFind<'a, Cn, C> {
         fields: impl FnOnce(&'static Root<C>) -> S,
     ) -> AsyncGrouped<'a, Cn, C, S::Output> {
         let mut aggregation = Aggregation::new(fields(root::<C>()).paths(), Vec::new());
-        if let Ok(query) = &mut self.query
-            && (query.limit.is_some() || query.skip > 0)
-        {
+        let query = &mut self.query;
+        if query.limit.is_some() || query.skip > 0 {
             aggregation.selection = Some(Box::new(GroupSelection {
                 order: mem::take(&mut query.order),
                 skip: mem::take(&mut query.skip),
@@ -104,7 +103,7 @@ impl<Cn: AsyncLowLevelConnection, C: 'static, K> AsyncGrouped<'_, Cn, C, K> {
     pub async fn keys(self) -> Result<Vec<K>> {
         let groups = super::aggregate::read_groups_async(
             &self.find.connection,
-            self.find.query?,
+            self.find.query,
             self.aggregation,
         )
         .await?;
@@ -180,7 +179,7 @@ impl<Cn: AsyncLowLevelConnection, C: 'static, K> AsyncGrouped<'_, Cn, C, K> {
         functions(root::<C>()).push_to(&mut self.aggregation.aggregates);
         super::aggregate::explain_async(
             &*self.find.connection,
-            self.find.query?,
+            self.find.query,
             Some(self.aggregation),
         )
         .await
@@ -191,7 +190,7 @@ impl<Cn: AsyncLowLevelConnection, C: 'static, K> AsyncGrouped<'_, Cn, C, K> {
         functions.push_to(&mut self.aggregation.aggregates);
         let groups = super::aggregate::read_groups_async(
             &self.find.connection,
-            self.find.query?,
+            self.find.query,
             self.aggregation,
         )
         .await?;

@@ -81,7 +81,11 @@ impl<T> LiveQuery<'_, T> {
     /// Returns a live query that yields this error, and ends.
     fn failed(error: Error) -> Self {
         Self {
-            state: State::new(Err(error.clone()), Targets::default()),
+            state: State {
+                watch: Err(error.clone()),
+                has_ended: false,
+                targets: Targets::default(),
+            },
             wait: Box::new(|state, _| {
                 state.has_ended = true;
                 Ok(true)
@@ -131,13 +135,10 @@ struct State {
 
 #[twin(methods, optional)]
 impl State {
-    fn new(query: Result<Query>, targets: Targets) -> Self {
-        targets
-            .lock()
-            .extend(query.iter().flat_map(Joined::relations));
-        let watch = query.map(|query| FilterWatch::new(query.collection, query.filter));
+    fn new(query: Query, targets: Targets) -> Self {
+        targets.lock().extend(query.relations());
         Self {
-            watch,
+            watch: Ok(FilterWatch::new(query.collection, query.filter)),
             has_ended: false,
             targets,
         }

@@ -66,7 +66,7 @@ impl<Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFind<'
     }
 
     async fn modify(self, mutation: Mutation, returning: bool) -> Result<Modified> {
-        let mut modification = Modification::new(Target::Query(self.query?), mutation);
+        let mut modification = Modification::new(Target::Query(self.query), mutation);
         modification.returning = returning;
         modification
             .apply_async(typed_name::<C>(), &*self.connection)

@@ -60,7 +60,7 @@ impl<Cn: AsyncConnection, C: 'static> AsyncNonAtomic<'_, Cn, C> {
     ///
     /// Those of the query and of a commit.
     pub async fn delete(self) -> Result<u64> {
-        modify_in_batches_async(&*self.0.connection, self.0.query?, Mutation::Delete).await
+        modify_in_batches_async(&*self.0.connection, self.0.query, Mutation::Delete).await
     }
 
     /// Updates fields of the documents, and returns their number.
@@ -69,7 +69,7 @@ impl<Cn: AsyncConnection, C: 'static> AsyncNonAtomic<'_, Cn, C> {
     ///
     /// Those of the query, of the update and of a commit.
     pub async fn update(self, changes: impl FnOnce(&Root<C>) -> FieldUpdate<C>) -> Result<u64> {
-        modify_in_batches_async(&*self.0.connection, self.0.query?, mutation(changes)).await
+        modify_in_batches_async(&*self.0.connection, self.0.query, mutation(changes)).await
     }
 }
 
@@ -81,7 +81,7 @@ impl<Cn: AsyncConnection, C: SerializedCollection + 'static> AsyncNonAtomic<'_, 
     ///
     /// Those of [`update_returning`](Self::update_returning).
     pub async fn delete_returning(self) -> Result<Vec<CollectionDocument<C>>> {
-        let progress = Progress::new(self.0.query?, Mutation::Delete, true);
+        let progress = Progress::new(self.0.query, Mutation::Delete, true);
         decode(&apply_batches_async(&*self.0.connection, progress).await?)
     }
 
@@ -95,7 +95,7 @@ impl<Cn: AsyncConnection, C: SerializedCollection + 'static> AsyncNonAtomic<'_, 
         self,
         changes: impl FnOnce(&Root<C>) -> FieldUpdate<C>,
     ) -> Result<Vec<CollectionDocument<C>>> {
-        let progress = Progress::new(self.0.query?, mutation(changes), true);
+        let progress = Progress::new(self.0.query, mutation(changes), true);
         decode(&apply_batches_async(&*self.0.connection, progress).await?)
     }
 }

@@ -60,7 +60,7 @@ type Decode<T> = fn(&OwnedDocument, &mut [IncludedCursor], usize) -> Result<T>;
 #[twin(optional)]
 pub struct AsyncSelect<'a, Cn, T> {
     pub(super) connection: ConnectionRef<'a, Cn>,
-    pub(super) query: Result<Query>,
+    pub(super) query: Query,
     pub(super) projection: Projection,
     pub(super) decode: Decode<T>,
     pub(super) take: NextItem<T>,
@@ -71,7 +71,7 @@ pub struct AsyncSelect<'a, Cn, T> {
 impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
     /// Returns all rows.
     pub async fn rows(self) -> Result<Vec<T>> {
-        let query = self.query?;
+        let query = self.query;
         let skips = query.skip_unreadable;
         decode_all(
             read_async(&self.connection, query, self.projection).await?,
@@ -82,13 +82,13 @@ impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
 
     /// Returns the first row.
     pub async fn first(mut self) -> Result<Option<T>> {
-        self.query = self.query.map(only_first);
+        self.query = only_first(self.query);
         Ok(self.rows().await?.pop())
     }
 
     /// Returns up to `size` rows after a token, as [`AsyncFind::page`](super::AsyncFind::page) does.
     pub async fn page(self, size: u32, after: impl PageToken) -> Result<ResultPage<T>> {
-        let mut query = self.query?;
+        let mut query = self.query;
         let (pager, skips) = (
             Pager::new(&mut query, size, after.into_token())?,
             query.skip_unreadable,
@@ -103,7 +103,7 @@ impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
 
     /// Streams the rows from one snapshot, in bounded memory.
     pub async fn stream(self) -> Result<AsyncStream<T>> {
-        let query = self.query?;
+        let query = self.query;
         self.connection.record(&(&query, &self.projection));
         let selection = query.select(self.projection);
         stream::open_async(&*self.connection, selection, self.take).await

@@ -126,12 +126,8 @@ impl<'a, Cn, C: 'static> AsyncSearch<'a, Cn, C> {
     }
 
     /// Returns the untyped form.
-    ///
-    /// # Errors
-    ///
-    /// An error that an earlier method has deferred.
     #[doc(hidden)]
-    pub fn into_query(self) -> Result<Query> {
+    pub fn into_query(self) -> Query {
         self.find.query
     }
 
@@ -141,9 +137,7 @@ impl<'a, Cn, C: 'static> AsyncSearch<'a, Cn, C> {
     }
 
     fn with(mut self, change: impl FnOnce(&mut SearchQuery)) -> Self {
-        if let Ok(query) = &mut self.find.query {
-            change(query.search.get_or_insert_default());
-        }
+        change(self.find.query.search.get_or_insert_default());
         self
     }
 }
@@ -153,7 +147,7 @@ impl<'a, Cn, C: 'static> AsyncSearch<'a, Cn, C> {
 impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSearch<'a, Cn, C> {
     /// Returns all hits.
     pub async fn hits(self) -> Result<Vec<Hit<C>>> {
-        let query = self.find.query?;
+        let query = self.find.query;
         let skips = query.skip_unreadable;
         let page = select::read_async(&self.find.connection, query, Projection::Documents).await?;
         Ok(SearchPage::decode(page, None, skips)?.items)
@@ -161,7 +155,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSe
 
     /// Returns the first hit.
     pub async fn first(mut self) -> Result<Option<Hit<C>>> {
-        self.find.query = self.find.query.map(only_first);
+        self.find.query = only_first(self.find.query);
         Ok(self.hits().await?.pop())
     }
 
@@ -171,7 +165,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSe
     /// Later pages read the snapshot of the first, until it [is lost](SearchPage::is_snapshot_lost). Even then, a document that
     /// has not changed keeps its score, and appears exactly once.
     pub async fn page(self, size: u32, after: impl PageToken) -> Result<SearchPage<Hit<C>>> {
-        let mut query = self.find.query?;
+        let mut query = self.find.query;
         let skips = query.skip_unreadable;
         let pager = Pager::new(&mut query, size, after.into_token())?;
         query.search.get_or_insert_default().is_paged = !self.is_live;
@@ -183,14 +177,14 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSe
 
     /// Streams the hits from one snapshot, in bounded memory.
     pub async fn stream(self) -> Result<AsyncStream<Hit<C>>> {
-        let selection = self.find.query?.select(Projection::Documents);
+        let selection = self.find.query.select(Projection::Documents);
         stream::open_async(&*self.find.connection, selection, Hit::take).await
     }
 
     /// Returns whether the end of the text is ignored. Pages and hits say so themselves; counts and aggregates need this call.
     pub async fn is_truncated(self) -> Result<bool> {
         let find = self.find.limit(0);
-        let page = select::read_async(&find.connection, find.query?, Projection::Headers).await?;
+        let page = select::read_async(&find.connection, find.query, Projection::Headers).await?;
         Ok(page.search.is_some_and(|results| results.is_truncated))
     }
 

@@ -10,7 +10,7 @@ use crate::catalog::search::{SearchDefinition, SearchField};
 use crate::expr::syntax::Path;
 use crate::typed::field::Field;
 use crate::typed::schema::{CollectionName, Schematic, SerializedCollection};
-use crate::value::document::Revision;
+use crate::value::document::short_digest;
 use crate::value::key::Key;
 use crate::value::serialization::DefaultFormat;
 use crate::{Error, Result};
@@ -180,8 +180,7 @@ fn bind_search(
                        `Fields` for a nested type";
         return Err(invalid(collection, problem));
     }
-    let hash = Revision::new(&inputs).sha256;
-    definition.fingerprint ^= u64::from_le_bytes(std::array::from_fn(|at| hash[at]));
+    definition.fingerprint ^= short_digest(&inputs);
     schematic.collection_mut(collection)?.search = Some(definition);
     Ok(())
 }

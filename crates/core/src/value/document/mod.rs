@@ -16,4 +16,5 @@ pub use id::{DocumentId, InvalidHexadecimal};
 pub use key_id::KeyId;
 pub use named_reference::{Nameable, NamedReference};
 pub use revision::Revision;
+pub(crate) use revision::short_digest;
 pub use serialized::{BorrowedDocument, OwnedDocument};

@@ -46,6 +46,12 @@ impl Revision {
     }
 }
 
+/// Returns the first 64 bits of the SHA-256 digest. Databases store them as the versions of indexes.
+pub(crate) fn short_digest(bytes: &[u8]) -> u64 {
+    let hash = Revision::new(bytes).sha256;
+    u64::from_le_bytes(std::array::from_fn(|at| hash[at]))
+}
+
 impl Display for Revision {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}-", self.id)?;

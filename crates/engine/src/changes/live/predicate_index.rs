@@ -5,13 +5,13 @@
 //! costs one lookup for each signature. The first conjunct has priority, because access rules put the scope there.
 
 use std::collections::BTreeSet;
-use std::ops::Bound;
-use std::slice;
 
 use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::Result;
 use bonsaidb_core::internal::expr::evaluate::{Column, Predicate, Row};
 use bonsaidb_core::internal::value::append_sort_key;
+
+use crate::query::{conjuncts, point};
 
 /// The number of signatures beyond which a new one has only its first field. Beyond twice as many it has none, and its predicates
 /// are candidates for every document.
@@ -106,14 +106,10 @@ impl PredicateIndex {
 
 /// Returns the first fields that must equal a constant. At most one has a list of them.
 fn equalities(predicate: &Predicate) -> Vec<Equality<'_>> {
-    let conjuncts = match predicate {
-        Predicate::And(all) => all,
-        one => slice::from_ref(one),
-    };
     let is_short = |list: &[&[u8]]| matches!(list, [only] if only.len() <= REPEATED_BYTES_MAX);
     let repeats = |one: &[&[u8]], other: &[&[u8]]| one.len() == 1 || is_short(other);
     let mut chosen = Vec::<Equality<'_>>::new();
-    for (column, new) in conjuncts.iter().filter_map(equality) {
+    for (column, new) in conjuncts(predicate).iter().filter_map(equality) {
         if chosen.len() < FIELDS_MAX
             && chosen
                 .iter()
@@ -128,10 +124,10 @@ fn equalities(predicate: &Predicate) -> Vec<Equality<'_>> {
 fn equality(conjunct: &Predicate) -> Option<Equality<'_>> {
     match conjunct {
         Predicate::Ranges(test) if !test.is_each() && test.ranges().len() <= LIST_MAX => {
-            let constants = test.ranges().iter().map(|range| match range {
-                (Bound::Included(start), Bound::Included(end)) if start == end => Some(&start[..]),
-                _ => None,
-            });
+            let constants = test
+                .ranges()
+                .iter()
+                .map(|range| point(range).map(Vec::as_slice));
             Some((test.column(), constants.collect::<Option<_>>()?))
         }
         _ => None,

@@ -14,7 +14,7 @@ use super::ReadRules;
 use super::attempt::Attempt;
 use crate::Result;
 use crate::query::scope::confine;
-use crate::query::{Deltas, PinnedQuery, STEP_ROWS_MIN};
+use crate::query::{Deltas, PinnedQuery};
 use crate::sync::lock;
 use crate::views::Expired;
 use crate::write::Writer;
@@ -140,10 +140,7 @@ impl Attempt {
             }
             if may_differ {
                 let now = digest(&query.run((context, &writer.views), &pinned, &deltas, budget))?;
-                let rows = query
-                    .rows_read
-                    .min(context.options.scan_budget.max(STEP_ROWS_MIN));
-                if now != *before || work.spend_rows(context, rows).is_err() {
+                if now != *before || work.spend_query(context, query.rows_read).is_err() {
                     return Err(conflict(context, collection));
                 }
             }

@@ -133,7 +133,7 @@ impl Writer {
                     return Err(lost());
                 }
                 let found = attempt.read(self, read, rules);
-                return self.if_current(id, name, found).map(result);
+                return self.check_current(id, name).and(found).map(result);
             }
             (_, protocol::Attempt::Begin(failed)) => {
                 let failures = failed.as_ref().map(|id| self.attempts.failures(id, caller));
@@ -143,7 +143,7 @@ impl Writer {
             (_, protocol::Attempt::BeginReadOnly) => Attempt::on_durable(self, caller, false)?,
         };
         let found = attempt.read(self, &request.read, rules);
-        let found = self.if_current(&attempt.id(), name, found)?;
+        let found = self.check_current(&attempt.id(), name).and(found)?;
         Ok(ReadResult {
             // Whether a commit was under way would tell of other scopes.
             is_confirmed: attempt.is_durable()
@@ -169,15 +169,10 @@ impl Writer {
         Ok((self.attempts.insert(attempt), documents))
     }
 
-    /// Returns the result of a read, unless a rollback may have removed rows from its snapshot.
-    fn if_current(
-        &self,
-        id: &AttemptId,
-        name: &CollectionName,
-        found: Result<ReadValue>,
-    ) -> Result<ReadValue> {
+    /// Fails if a rollback may have removed rows from the snapshot of an attempt.
+    fn check_current(&self, id: &AttemptId, name: &CollectionName) -> Result<()> {
         if self.is_current(id) {
-            found
+            Ok(())
         } else {
             Err(self.lost(name))
         }
@@ -217,10 +212,7 @@ impl Writer {
             return Err(core::Error::invalid_request(text).into());
         };
         let is_durable = self.attempts.remove(id) && !self.context.store.is_replicated();
-        let check = || {
-            self.if_current(id, name, Ok(ReadValue::Ids(Vec::new())))
-                .map(drop)
-        };
+        let check = || self.check_current(id, name);
         if is_durable || self.context.options.read_only {
             return check().map(|()| PendingWrite::Done(Some(())));
         }

@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::internal::request::query::Projection;
-use bonsaidb_core::internal::request::write::reads::{Reads, Referrers};
+use bonsaidb_core::internal::request::write::reads::Reads;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::serialization;
 use bonsaidb_store::{ALL_KEYS, Plan};
 
 use super::attempt::{Attempt, KeptQuery, Part};
 use super::registry::Borrowed;
-use crate::documents::{Collection, Documents};
+use crate::documents::{Collection, Documents, push_revision};
 use crate::limits::Budget;
 use crate::query::{Base, Delta, Overlay, Prepared};
 use crate::sync::WaitPolicy;
@@ -99,24 +99,16 @@ impl<'a> Validator<'a> {
     pub fn validate(&mut self, plan: &mut Plan<'_>, hook: Option<&dyn Hook>) -> Result<()> {
         let writer = self.writer;
         match (self.reads, &mut self.attempt) {
-            (Reads::Referrers(name, read), _) => referrers(writer, plan, hook, name, read),
+            (Reads::Referrers(name, read), _) => {
+                let collection = writer.context.collection(name)?;
+                writer.validate_referrers(plan, collection, read, hook, &mut Work::default())
+            }
             (Reads::Attempt(_, id, _), Some(attempt)) if writer.is_current(id) => {
                 validate_attempt(writer, plan, hook, attempt)
             }
             (Reads::Attempt(name, ..), _) => Err(writer.lost(name)),
         }
     }
-}
-
-fn referrers(
-    writer: &Writer,
-    plan: &mut Plan<'_>,
-    hook: Option<&dyn Hook>,
-    name: &CollectionName,
-    read: &Referrers,
-) -> Result<()> {
-    let collection = writer.context.collection(name)?;
-    writer.validate_referrers(plan, collection, read, hook, &mut Work::default())
 }
 
 fn validate_attempt(
@@ -367,8 +359,7 @@ fn result(
         let mut bytes = Vec::new();
         for OwnedDocument { header, contents } in &rows.documents {
             crate::varint::push_bytes(&header.id, &mut bytes);
-            bytes.extend(header.revision.id.to_le_bytes());
-            bytes.extend(header.revision.sha256);
+            push_revision(header.revision, &mut bytes);
             if !matches!(projection, Projection::Documents) {
                 crate::varint::push_bytes(contents, &mut bytes);
             }

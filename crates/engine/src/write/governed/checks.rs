@@ -138,8 +138,6 @@ impl<'a> Checks<'a> {
                 (&header.id, contents),
                 State::Stored,
             )?;
-        }
-        if self.rights.rules(collection).is_some() {
             self.deleted.insert((collection.clone(), header.id.clone()));
         }
         let validators = self.writer.context.schematic.validators(collection);

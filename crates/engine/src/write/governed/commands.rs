@@ -14,7 +14,7 @@ use bonsaidb_store::Plan;
 use super::Checks;
 use super::checks::{built, refused};
 use crate::write::charges::Payer;
-use crate::write::collection::CollectionPlanner;
+use crate::write::collection::{CollectionPlanner, not_found};
 use crate::write::contents::LONG_BYTES;
 use crate::write::modify::Modifier;
 use crate::write::transaction::{Step, TransactionPlanner};
@@ -139,12 +139,6 @@ pub(super) fn admit<'c>(
     command: &'c Command,
 ) -> Result<Cow<'c, Command>> {
     let name = &writes.collection.name;
-    let missing = |id: &DocumentId| {
-        Error::from(core::Error::DocumentNotFound(
-            name.clone(),
-            Box::new(id.clone()),
-        ))
-    };
     let (id, contents) = match command {
         Command::Insert { id, contents } => (id.as_ref(), contents),
         Command::Overwrite { id, contents } => match checks.read_visible(plan, name, id)? {
@@ -164,7 +158,7 @@ pub(super) fn admit<'c>(
             contents,
             is_relayed,
         } => match (checks.read_visible(plan, name, id)?, revision) {
-            (None, Some(_)) => return Err(missing(id)),
+            (None, Some(_)) => return Err(not_found(writes.collection, id)),
             (None, None) => {
                 writes.keep_whole(plan, id, None, contents)?;
                 (Some(id), contents)
@@ -186,7 +180,7 @@ pub(super) fn admit<'c>(
         Command::Update { header, .. } | Command::Delete { header } => {
             let old = checks
                 .read_visible(plan, name, &header.id)?
-                .ok_or_else(|| missing(&header.id))?;
+                .ok_or_else(|| not_found(writes.collection, &header.id))?;
             match command {
                 _ if old.header != *header => {} // The plan reports the conflict.
                 Command::Update { contents, .. } => {
@@ -213,7 +207,10 @@ pub(super) fn admit<'c>(
         }
         Command::Check { id, .. } => {
             let found = checks.read_visible(plan, name, id)?;
-            checks.checked_bytes += found.ok_or_else(|| missing(id))?.contents.len();
+            checks.checked_bytes += found
+                .ok_or_else(|| not_found(writes.collection, id))?
+                .contents
+                .len();
             return Ok(Cow::Borrowed(command));
         }
         Command::Modify(_) | Command::Upsert(_) => return Err(Error::InternalCommunication),

@@ -52,13 +52,7 @@ impl EndUsers {
             .iter()
             .find(|one| one.provider.name == name)
             .cloned();
-        found.ok_or_else(|| {
-            Problem::new(
-                404,
-                "no-such-path",
-                format!("there is no provider `{name}`"),
-            )
-        })
+        found.ok_or_else(|| Problem::no_such_path(format!("there is no provider `{name}`")))
     }
 
     /// Returns the names of all providers, or of those that a user has linked.

@@ -19,9 +19,7 @@ use self::names::KEYS;
 use self::parallel_load::load_all;
 use super::lineage::Lineage;
 use super::location::{Container, ObjectStore, REPOSITORY_SCHEMA};
-use super::restore::{
-    Layouts, RestoreOptions, RestoreSource, RestoreWriter, restore_all, stored_names,
-};
+use super::restore::{RestoreOptions, RestoreSource, RestoreWriter, restore_all, stored_names};
 use crate::database_name::is_database_name;
 use crate::{Error, Result, Storage};
 
@@ -70,6 +68,7 @@ pub(super) fn restore(
             is_encrypted: false,
             placement: None,
             version: objects.identity(),
+            layouts: BTreeMap::new(),
             contents: DatabaseReader {
                 objects,
                 schema,
@@ -81,7 +80,6 @@ pub(super) fn restore(
         storage,
         databases.collect(),
         options,
-        |_| Ok(Layouts::new()),
         DatabaseReader::restore_into,
     )?;
     if options.selects_all() {

@@ -111,7 +111,6 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
             &self.storage,
             databases.collect(),
             options,
-            |(_, database)| Ok(database.collections.clone()),
             |(repository, database), writer| {
                 let later = last_transactions[&database.name];
                 if later > database.transaction {
@@ -211,13 +210,9 @@ fn restore_databases(
         .iter()
         .map(|database| source(database, until, database));
     let mut omissions = Omissions::default();
-    restore_all(
-        storage,
-        databases.collect(),
-        options,
-        |database| Ok(database.collections.clone()),
-        |database, writer| fill(archive, database, until, writer, &mut omissions),
-    )?;
+    restore_all(storage, databases.collect(), options, |database, writer| {
+        fill(archive, database, until, writer, &mut omissions)
+    })?;
     Ok(omissions)
 }
 
@@ -228,6 +223,7 @@ fn source<T>(database: &StoredDatabase, until: Option<u64>, contents: T) -> Rest
         is_encrypted: database.is_encrypted,
         placement: database.placement.clone(),
         version: until.unwrap_or(database.transaction).to_string(),
+        layouts: database.collections.clone(),
         contents,
     }
 }

@@ -180,8 +180,6 @@ struct Layer<'a> {
     reader: RunReader<'a>,
     /// For a history run: the target transaction, and the last key returned.
     until: Option<(u64, Vec<u8>)>,
-    /// Whether its documents have revision numbers. Those of history are given 0.
-    has_revisions: bool,
     next: Option<Row>,
 }
 
@@ -203,7 +201,8 @@ impl Layer<'_> {
                 break;
             }
         }
-        if let (false, Some((key, State::Value(value)))) = (self.has_revisions, &mut self.next)
+        // The documents of a history run have no revision numbers, and are given 0.
+        if let (Some(_), Some((key, State::Value(value)))) = (&self.until, &mut self.next)
             && split_key(key).is_some_and(|(container, _)| container != KEYS)
         {
             value.insert(0, 0);
@@ -243,7 +242,6 @@ impl<'a> MergeReader<'a> {
     ) -> Result<Self> {
         let layers = layers.map(|(run, until)| {
             let mut layer = Layer {
-                has_revisions: until.is_none(),
                 reader: RunReader::new(archive, run)?,
                 until: until.map(|transaction| (transaction, Vec::new())),
                 next: None,

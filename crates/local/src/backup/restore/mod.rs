@@ -31,7 +31,7 @@ use bonsaidb_core::transaction::Transaction;
 use self::journal::{Entry, Layout};
 pub use self::options::RestoreOptions;
 use self::plan::{Planner, Step, refusal};
-pub(super) use self::selection::{Layouts, RestoreSource};
+pub(super) use self::selection::RestoreSource;
 use self::selection::{Selected, is_system, select};
 pub(super) use self::steps::stored_names;
 pub(super) use self::writer::RestoreWriter;
@@ -49,16 +49,15 @@ const LOCK: &str = "\0restore";
 
 type Fill<'a, T> = &'a mut dyn FnMut(&T, &mut RestoreWriter<'_>) -> Result<()>;
 
-/// Restores the selected databases. `layouts` lists the collections of each, and `fill` supplies its data.
+/// Restores the selected databases. `fill` supplies the data of each.
 pub(super) fn restore_all<T>(
     storage: &Storage,
     databases: Vec<RestoreSource<T>>,
     options: &RestoreOptions,
-    layouts: impl Fn(&T) -> Result<Layouts>,
     mut fill: impl FnMut(&T, &mut RestoreWriter<'_>) -> Result<()>,
 ) -> Result<()> {
     // All databases are validated before any is restored.
-    let selected = select(storage, databases, options, layouts)?.into_iter();
+    let selected = select(storage, databases, options)?.into_iter();
     let restores = selected.map(|(selected, schematic)| Restore {
         storage,
         options,

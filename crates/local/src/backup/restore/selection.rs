@@ -18,9 +18,6 @@ use crate::host::Policy;
 use crate::shards::{self, Part, unsupported};
 use crate::{Error, Result, Storage};
 
-/// The layouts of ids, by encoded collection name.
-pub type Layouts = BTreeMap<String, KeyLayout>;
-
 /// A database of a backup.
 pub struct RestoreSource<T> {
     pub schema: SchemaName,
@@ -30,6 +27,8 @@ pub struct RestoreSource<T> {
     pub placement: Policy,
     /// A text that distinguishes these contents from those in other backups.
     pub version: String,
+    /// The layouts of ids, by encoded collection name.
+    pub layouts: BTreeMap<String, KeyLayout>,
     /// The backup format's handle to the data.
     pub contents: T,
 }
@@ -53,7 +52,6 @@ pub(super) fn select<T>(
     storage: &Storage,
     mut databases: Vec<RestoreSource<T>>,
     options: &RestoreOptions,
-    layouts: impl Fn(&T) -> Result<Layouts>,
 ) -> Result<Vec<(Selected<T>, Schematic)>> {
     let is_named = |stored: &RestoreSource<T>, name: &String| {
         stored.name == *name || shards::name::base_name(&stored.name) == name
@@ -69,14 +67,14 @@ pub(super) fn select<T>(
         });
     }
     databases.retain(|stored| {
-        options.only.is_empty() || options.only.iter().any(|name| is_named(stored, name))
+        options.selects_all() || options.only.iter().any(|name| is_named(stored, name))
     });
     let mut selected = Vec::new();
     let listed = storage.unrestricted().list_databases()?;
     let mut names = BTreeSet::new();
     for mut database in group(databases) {
         // Otherwise, single shards were selected by name.
-        if options.only.is_empty() || options.only.contains(&database.name) {
+        if options.selects_all() || options.only.contains(&database.name) {
             database.check_complete()?;
         } else if database.check_complete().is_err() {
             tracing::warn!(
@@ -103,11 +101,11 @@ pub(super) fn select<T>(
         let schematic = storage.registry().schema(&database.schema)?;
         let mut collections = schematic.without_views();
         for (_, source) in database.parts.iter().filter(|_| !options.skips_unknown) {
-            for (encoded, layout) in layouts(&source.contents)? {
+            for (encoded, layout) in &source.layouts {
                 if let Ok(collection) = encoded.parse()
                     && schematic.new_name(&collection).is_none()
                 {
-                    collections.add_untyped(collection, layout);
+                    collections.add_untyped(collection, layout.clone());
                 }
             }
         }

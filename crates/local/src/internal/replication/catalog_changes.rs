@@ -25,7 +25,7 @@ pub fn catalog_changes(
     let Some(log) = admin.find_table(TRANSACTIONS_TABLE, Scope::Replicated) else {
         return Ok(None);
     };
-    let executed = changes::list(admin, log, Some(id + 1), None)?;
+    let executed = changes::list(admin, log, id + 1, None)?;
     if id > admin.sequence().as_u64() || executed.len() as u64 != gaps::count_after(admin, id)? {
         return Ok(None);
     }

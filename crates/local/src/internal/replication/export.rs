@@ -37,7 +37,7 @@ impl Replication<'_> {
             return Ok(0);
         };
         loop {
-            let page = match changes::list(&snapshot, table, Some(id + 1), None) {
+            let page = match changes::list(&snapshot, table, id + 1, None) {
                 Err(error) if error.is_damaged_data() => {
                     writeln!(
                         to,

@@ -8,11 +8,9 @@ use syn::ext::IdentExt;
 use syn::punctuated::Punctuated;
 use syn::{Attribute, DeriveInput, Error, Expr, Field, Ident, Path, Result, Token, Type};
 
-use super::marked_field::marks;
+use super::marked_field::{marks, stored_field};
 use crate::arguments::{Once, arguments};
 use crate::definitions::impl_header;
-use crate::fields::is_skipped;
-use crate::syntax::fields;
 
 arguments! {
     "access":
@@ -249,25 +247,6 @@ impl Derive<'_> {
     }
 
     fn field(&self, name: &Ident) -> Result<&Field> {
-        let fields = fields(self.input);
-        let names = fields.iter().filter_map(|field| field.ident.as_ref());
-        let message = match names
-            .clone()
-            .zip(&fields)
-            .find(|(other, _)| other.unraw() == name.unraw())
-        {
-            Some((_, field)) if is_skipped(field) => {
-                format!("serde skips `{name}`, so stored documents do not have it")
-            }
-            Some((_, field)) => return Ok(field),
-            None if fields.is_empty() => {
-                format!("there is no field `{name}`: use a struct with named fields")
-            }
-            None => {
-                let names: Vec<_> = names.map(|name| format!("`{name}`")).collect();
-                format!("there is no field `{name}`, but {}", names.join(", "))
-            }
-        };
-        Err(Error::new(name.span(), message))
+        stored_field(self.input, name)
     }
 }

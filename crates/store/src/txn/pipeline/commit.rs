@@ -24,7 +24,7 @@ impl Pipeline {
     pub(crate) fn wait_for(&self, entry: &CommitQueueEntry) -> Result<()> {
         if let Some(quorum) = self.quorum() {
             // Entries from before replication began hold WAL LSNs, and are all published.
-            if self.committed.load(Ordering::Acquire) < entry.position && !quorum.wait(entry) {
+            if self.commits() < entry.position && !quorum.wait(entry) {
                 let database = self.database.clone();
                 return Err(Error::Undecided { database });
             }
@@ -35,7 +35,7 @@ impl Pipeline {
             waited.map_err(|failure| self.failed(&failure))?;
         }
         // The leader has most likely published it.
-        if self.committed.load(Ordering::Acquire) < entry.position {
+        if self.commits() < entry.position {
             self.publish();
         }
         match entry.rollback_cause.get() {

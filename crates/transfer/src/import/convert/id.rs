@@ -27,7 +27,7 @@ pub(super) fn encode(converter: &Converter<'_>, parts: &[IdPart<'_>]) -> Result<
             let outcome =
                 value(converter, layout, name, input).and_then(|value| layout.encode(&value));
             // An export may have the encoded bytes, and a user the text that the command line takes.
-            outcome.or_else(|error| match (json_of(input), input.text(), layout) {
+            outcome.or_else(|error| match (input.json(), input.text(), layout) {
                 (Some(json), ..) => converter.types.encode_id(json).or(Err(error)),
                 (_, Some(text), KeyLayout::Composite(_) | KeyLayout::Enum { .. }) => {
                     layout.parse(text).or(Err(error))
@@ -40,14 +40,6 @@ pub(super) fn encode(converter: &Converter<'_>, parts: &[IdPart<'_>]) -> Result<
             "the id has {} columns, and its type is {layout}",
             parts.len()
         ))),
-    }
-}
-
-fn json_of<'a>(input: &'a Input<'_>) -> Option<Json<'a>> {
-    if let Input::Json(json) = input {
-        Some(*json)
-    } else {
-        input.embedded()
     }
 }
 
@@ -77,7 +69,7 @@ fn value(
         (KeyLayout::Option(inner), ..) => return value(converter, inner, path, input),
         (KeyLayout::Descending(field), ..) => return value(converter, &field.layout, path, input),
         (KeyLayout::Composite(fields), ..) => {
-            let parts = match json_of(input) {
+            let parts = match input.json() {
                 Some(json) => json
                     .fields()
                     .unwrap_or_else(|| json.children().map(|part| ("".into(), part)).collect()),

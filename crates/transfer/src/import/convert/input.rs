@@ -83,6 +83,14 @@ impl<'a> Input<'a> {
         (is_quoted || text.starts_with(['[', '{'])).then(|| Json::parse(text.as_bytes()).ok())?
     }
 
+    /// Returns its own JSON, or that which its text holds.
+    pub fn json(&self) -> Option<Json<'_>> {
+        match self {
+            Self::Json(json) => Some(*json),
+            _ => self.embedded(),
+        }
+    }
+
     /// Appends its JSON, without any conversion.
     pub fn write(&self, json: &mut String) {
         match self {

@@ -134,9 +134,7 @@ fn of_key(layout: &KeyLayout, key: &[u8]) -> Option<Instant> {
 
 fn of_value(value: &Value) -> Option<Instant> {
     let (seconds, nanos) = match value {
-        Value::Text(text) => {
-            time_text::parse_instant(text).or_else(|| time_text::parse_date_time(text))?
-        }
+        Value::Text(text) => time_text::parse_as_utc(text)?,
         Value::Map(entries) => {
             time_of(entries).map(|all| (all / NANOS_PER_SECOND, all % NANOS_PER_SECOND))?
         }

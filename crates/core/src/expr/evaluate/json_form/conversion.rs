@@ -29,7 +29,7 @@ impl Conversion {
         (own.codec().is_some() || own.key().is_some()).then(|| Self {
             own,
             form,
-            leaf: required(own),
+            leaf: own.required(),
             depth: 0,
         })
     }
@@ -62,7 +62,7 @@ impl Conversion {
             _ => false,
         };
         is_alike.then(|| Self {
-            leaf: required(self.leaf.element()),
+            leaf: self.leaf.element().required(),
             depth: self.depth + 1,
             ..*self
         })
@@ -173,20 +173,12 @@ impl Conversion {
     }
 }
 
-/// Returns the type inside of options and pointers.
-fn required(mut ty: Levels) -> Levels {
-    while matches!(ty.shape(), Shape::Option(_) | Shape::Pointer(_)) {
-        ty = ty.element();
-    }
-    ty
-}
-
 /// Returns a value of `ty` whose only element, `depth` levels below, is `element`.
 fn wrapped(element: &Value, ty: Levels, depth: usize) -> Value {
     if depth == 0 {
         return element.clone();
     }
-    let ty = required(ty);
+    let ty = ty.required();
     let inner = wrapped(element, ty.element(), depth - 1);
     match ty.shape() {
         Shape::Map(..) => Value::Map(vec![(SAMPLE_KEY.into(), inner)]),

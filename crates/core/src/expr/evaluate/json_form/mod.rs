@@ -15,8 +15,7 @@ use super::bind::Binder;
 use super::location::Location;
 use crate::Result;
 use crate::expr::syntax::{
-    Aggregate, Comparison, Edit, Filter, Literal, Path, Referrers, Segment, Test, Update,
-    UpdateStep,
+    Aggregate, Edit, Filter, Literal, Path, Referrers, Segment, Test, Update, UpdateStep,
 };
 
 #[allow(clippy::missing_errors_doc)] // They are among those of binding.
@@ -118,8 +117,7 @@ fn converted_test(conversion: &Conversion, path: &[Segment], test: &Test) -> Res
     let mut test = test.clone();
     match (&mut test, conversion.elements()) {
         (Test::Compare(comparison, literal), _) => {
-            let is_order = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
-            *literal = conversion.operand(path, literal, is_order)?;
+            *literal = conversion.operand(path, literal, comparison.is_order())?;
         }
         (Test::In(literals), _) => {
             for literal in literals {

@@ -8,7 +8,7 @@ use crate::expr::reflect::Structure;
 use crate::value::key::time::limited::{BonsaiEpoch, TimeEpoch};
 use crate::value::key::timestamp::Timestamp;
 use crate::value::serialization::Value;
-use crate::value::time_text::{parse_date_time, parse_instant};
+use crate::value::time_text::parse_as_utc;
 use crate::value::types::{Absent, Known, Type};
 use crate::value::unordered_hash;
 
@@ -122,9 +122,9 @@ fn is_now(value: &Value) -> bool {
     };
     match value {
         Value::Unsigned(number) => is_near(*number) || is_near(number / 1000),
-        Value::Text(text) => parse_instant(text)
-            .or_else(|| parse_date_time(text))
-            .is_some_and(|(seconds, _)| is_near(seconds.unsigned_abs())),
+        Value::Text(text) => {
+            parse_as_utc(text).is_some_and(|(seconds, _)| is_near(seconds.unsigned_abs()))
+        }
         Value::List(all) => all.iter().any(is_now),
         Value::Map(all) => all.iter().any(|(_, value)| is_now(value)),
         _ => false,

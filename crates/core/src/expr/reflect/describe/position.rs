@@ -208,10 +208,7 @@ impl Position {
     }
 
     pub(super) fn fault(&self, value: Value) -> Option<Fault> {
-        match self.offer(value) {
-            Verdict::Refused(error) => Some(error.fault()),
-            Verdict::Accepted | Verdict::Unknown => None,
-        }
+        Some(self.refusal(value)?.fault())
     }
 
     /// Returns what the type writes here after it has read a value. That needs examples of all required parts around it.

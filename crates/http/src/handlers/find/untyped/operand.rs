@@ -36,7 +36,7 @@ impl Operand {
     }
 
     fn compare(&mut self, comparison: Comparison, constants: &[Literal]) -> &mut Self {
-        self.is_ordered |= !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
+        self.is_ordered |= comparison.is_order();
         self.constants.extend(
             constants
                 .iter()

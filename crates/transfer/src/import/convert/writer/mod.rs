@@ -196,11 +196,7 @@ impl<'a> Writer<'a> {
             return node.target;
         }
         self.out.has_choices = true;
-        let json = if let Input::Json(json) = input {
-            Some(*json)
-        } else {
-            input.embedded()
-        };
+        let json = input.json();
         let first = json.and_then(|json| json.as_str().bytes().next());
         let takes = |target: &&Target| match target {
             Target::Scalar(scalar) => scalar
