@@ -85,20 +85,20 @@ pub(crate) async fn run(target: &Target, settings: Settings) -> Result<()> {
             Err(ReadlineError::Interrupted) => continue,
             Err(error) => return Err(error.into()),
         };
-        let Some(words) = split(line.trim_start_matches('\u{feff}'), BACKSLASH_IS_SEPARATOR) else {
-            eprintln!("error: a quotation mark is missing");
-            continue;
-        };
-        match words.first().map(String::as_str) {
-            None => continue,
-            Some("exit" | "quit") => return end(failed),
-            Some(_) => {}
+        let words = split(line.trim_start_matches('\u{feff}'), BACKSLASH_IS_SEPARATOR);
+        match words.as_deref() {
+            Some([]) => continue,
+            Some([first, ..]) if first == "exit" || first == "quit" => return end(failed),
+            _ => {}
         }
         let _ = editor.add_history_entry(&line);
-        // Ctrl+C cancels the command, and not the shell.
-        let done = tokio::select! {
-            done = execute(target, &database, words) => done,
-            _ = tokio::signal::ctrl_c() => Ok(()),
+        let done = match words {
+            // Ctrl+C cancels the command, and not the shell.
+            Some(words) => tokio::select! {
+                done = execute(target, &database, words) => done,
+                _ = tokio::signal::ctrl_c() => Ok(()),
+            },
+            None => Err(failure(USAGE, "a quotation mark is missing")),
         };
         if let Err(error) = done {
             eprintln!("error: {}", format_error(&error));

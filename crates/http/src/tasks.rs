@@ -80,7 +80,10 @@ impl Tasks {
         // A blocking task of the runtime would delay the exit of the process.
         let thread = thread::Builder::new().name("task".to_owned());
         let spawned = thread.spawn(move || running.run(&handle, &runtime, &backup));
-        spawned.map_err(Error::internal)?;
+        if let Err(error) = spawned {
+            lock(&self.list).tasks.retain(|one| one.id != task.id);
+            return Err(Error::internal(error).into());
+        }
         if copies_all {
             let (storage, task) = (storage.clone(), Arc::clone(&task));
             tokio::spawn(async move {

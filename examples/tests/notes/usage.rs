@@ -40,7 +40,7 @@ fn output_that_cannot_be_written_is_an_error() {
 fn the_shell_runs_commands_one_by_one() {
     let folder = Folder::new();
     let commands = format!(
-        "add notes '{WATER}'\nget notes 1\nget notes '2\nget notes 2\nnonsense\nexit\nget notes \
+        "add notes '{WATER}'\nget notes 1\nget notes 2\nget notes '2\nnonsense\nexit\nget notes \
          1\n"
     );
     let output = folder.run(&["shell"], &commands);
@@ -54,6 +54,12 @@ fn the_shell_runs_commands_one_by_one() {
     for expected in ["quotation mark", "there is no document 2", "nonsense"] {
         assert!(errors.contains(expected), "{errors}");
     }
+}
+
+#[test]
+fn a_script_fails_for_a_missing_quotation_mark() {
+    let output = Folder::new().run(&["shell"], "add notes '{\nping\n");
+    assert_eq!(output.status.code(), Some(2));
 }
 
 /// Regression: the shell passed its database to every command, so those without `--database` were refused.

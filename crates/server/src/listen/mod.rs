@@ -14,6 +14,14 @@ use std::time::Duration;
 /// The timeout of a TLS, QUIC or WebSocket handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The delay after a failed `accept`, which usually means that file descriptors have run out.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+async fn back_off(error: std::io::Error) {
+    tracing::warn!(%error, "a client could not be accepted");
+    tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
+}
+
 /// The socket options of a QUIC listener.
 #[derive(Clone, Copy, Debug)]
 #[must_use]

@@ -4,24 +4,20 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bonsaidb_core::internal::boxed;
 use rustls::ServerConfig;
 use rustls::server::Acceptor;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_rustls::LazyConfigAcceptor;
 
-use super::HANDSHAKE_TIMEOUT;
+use super::{HANDSHAKE_TIMEOUT, back_off};
 use crate::certificates::tls_configuration;
 use crate::half_open::{ActivityFlag, HalfOpen};
 use crate::handle::ServerHandle;
 use crate::service::{AnyTcpService, BoxedStream};
 use crate::{Error, Result};
-
-/// The delay after a failed `accept`, which usually means that file descriptors have run out.
-const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Accepts connections until the server shuts down. With TLS, it also renews the certificate by ACME.
 #[boxed]
@@ -74,10 +70,7 @@ impl Endpoint {
                     let _ = stream.set_nodelay(true); // A failure only costs latency.
                     half_open.begin(|activity| Arc::clone(&self).serve(stream, address, activity));
                 }
-                Err(error) => {
-                    tracing::warn!(%error, "a client could not be accepted");
-                    sleep(ACCEPT_RETRY_DELAY).await;
-                }
+                Err(error) => back_off(error).await,
             }
         }
         drop(listener);

@@ -23,8 +23,9 @@ pub(crate) async fn listen(server: &ServerHandle, path: PathBuf, mode: u32) -> R
             accepted = listener.accept() => accepted,
             () = server.state.shutdown.begun() => break,
         };
-        if let Ok(stream) = accepted {
-            spawn_connection(server, Box::pin(stream));
+        match accepted {
+            Ok(stream) => spawn_connection(server, Box::pin(stream)),
+            Err(error) => super::back_off(error).await,
         }
     }
     drop(listener);
