@@ -211,3 +211,39 @@ fn an_owner_that_could_lose_keys_serves_only_guests_that_accept_it() -> Result {
     fails_with("key_value_persistence", open(&folder));
     Ok(())
 }
+
+/// `with_validators` panicked in a guest.
+#[test]
+fn a_guest_can_ask_for_the_validators_of_the_owner() -> Result {
+    use bonsaidb::{access::Write, core::Error};
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "scores", validate = validate)]
+    #[access(scope = user, read = owner, write = owner)]
+    struct Score {
+        user: u64,
+    }
+
+    fn validate(
+        new: &mut Score,
+        _: Option<&Score>,
+        _: &mut Write<'_>,
+    ) -> std::result::Result<(), Error> {
+        if new.user == 0 {
+            return Err(Error::refused("user", "is nobody"));
+        }
+        Ok(())
+    }
+
+    let folder = tempdir()?;
+    let owner = Database::open::<Score>(shared(&folder))?;
+    let guest = Database::open::<Score>(shared(&folder))?;
+    // The second round follows a takeover.
+    for _owner in [Some(owner), None] {
+        let checked = guest.with_validators();
+        Score { user: 0 }.push_into(&guest)?;
+        Score { user: 1 }.push_into(&checked)?;
+        fails_with("is nobody", Score { user: 0 }.push_into(&checked));
+    }
+    Ok(())
+}

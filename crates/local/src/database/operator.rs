@@ -19,10 +19,24 @@ use crate::Database;
 impl Database {
     /// Returns a handle whose writes run validators, as those of an operator without a user do. Rules and permissions still do not
     /// apply to it. A handle with a session is returned unchanged.
+    ///
+    /// For a guest of a shared folder, the handle gets a session that has all permissions, and with it the scan budget of sessions.
     #[must_use]
     pub fn with_validators(&self) -> Self {
         if self.session().is_some() || self.storage.actor.is_some() {
             return self.clone();
+        }
+        // A guest's call carries a session, but no actor.
+        #[cfg(feature = "shared")]
+        if matches!(self.state, super::Target::Remote(_)) {
+            let operator = crate::auth::SessionHandle::fixed(Session {
+                permissions: bonsaidb_core::permissions::Permissions::allow_all(),
+                ..Session::default()
+            });
+            return Self {
+                storage: self.storage.for_session(operator),
+                ..self.clone()
+            };
         }
         let operator = Actor::of(&Session::default(), &self.state.name).into_operator();
         Self {
