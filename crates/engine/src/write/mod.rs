@@ -180,7 +180,7 @@ impl Writer {
         let token = submission.token.filter(|_| submission.needs_outcome());
         let mut idempotent = token.map(|token| self.idempotent(token, write));
         if let Some(idempotent) = &mut idempotent {
-            idempotent.is_rewritten |= hook.is_some();
+            idempotent.is_rewritten |= hook.is_some() || self.may_generate_fields(write);
         }
         let enqueued = self.enqueue(submission, hook, idempotent.as_mut());
         let is_postponed = matches!(enqueued, Err(Error::KeyLocked | Error::Store(WouldBlock)));
@@ -263,6 +263,14 @@ impl Writer {
         Ok(PendingWrite::Submitted(found.map(|found| {
             Ok(found?.0.map_or(0, |applied| applied.count()))
         })))
+    }
+
+    /// Whether a write may store a generated id or default that its contents lack.
+    fn may_generate_fields(&self, write: &Write) -> bool {
+        write.operations.iter().any(|operation| {
+            let collection = self.context.stored_collection(&operation.collection);
+            collection.is_ok_and(|collection| collection.fill.is_some())
+        })
     }
 
     fn idempotent<'a>(&self, token: &'a WriteToken, write: &'a Write) -> IdempotentWrite<'a> {

@@ -3,6 +3,7 @@
 use bonsaidb_core::connection::Connection;
 use bonsaidb_core::document::Revision;
 use bonsaidb_core::find::{Findable, UpdateFields};
+use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_core::transaction::{Transact, Transaction};
 use bonsaidb_core::{Error, Result};
@@ -171,4 +172,25 @@ fn a_restore_writes_the_ids() {
     let db = open::<Task>(&new);
     db.storage().restore(&backup).unwrap();
     assert_ids(&db, &[1]);
+}
+
+/// It had the hash of the contents without the id, so the next update was a conflict.
+#[test]
+fn a_retried_push_returns_the_stored_revision() {
+    let folder = tempdir().unwrap();
+    let db = open::<Task>(&folder);
+    let token = WriteToken {
+        client: [1; 16],
+        slot: 0,
+        number: 1,
+    };
+    let push = || {
+        db.with_token(token)
+            .collection::<Task>()
+            .push(&Task::default())
+            .unwrap()
+    };
+    let (first, retried) = (push(), push());
+    assert_eq!(retried, first);
+    assert_eq!(retried, Task::get(&first.id, &db).unwrap().unwrap().header);
 }
