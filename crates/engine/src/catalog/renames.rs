@@ -13,6 +13,7 @@ use bonsaidb_store::{self as store, ALL_KEYS, Plan, Scope, Snapshot};
 
 use super::step_records::{RenameRecord, StepRecords};
 use super::table_setup::plan_replicated_tables;
+use crate::changes::history;
 use crate::documents::{self, replaced};
 use crate::options::EngineOptions;
 use crate::tables::{
@@ -47,6 +48,21 @@ pub(crate) fn run(database: &str, store: &store::Database, schematic: &Schematic
         StepRecords::update(plan, meta, |records, plan| {
             for rename in records.pending_renames(schematic).collect_vec() {
                 let has_moved = can_move(plan, database, rename)?;
+                // A restore would apply the before-images of the emptied collection to the documents of the other.
+                let emptied = if has_moved {
+                    &rename.new
+                } else {
+                    &rename.former
+                };
+                if plan
+                    .find_table(&table_name(emptied), Scope::Replicated)
+                    .is_some()
+                {
+                    let earlier = records.former_names().filter(|(_, new)| *new == emptied);
+                    for name in earlier.map(|(former, _)| former).chain([emptied]) {
+                        history::trim_past(plan, &store.snapshot()?, &name.encoded())?;
+                    }
+                }
                 if has_moved {
                     documents::rename(plan, meta, &rename.former, &rename.new)?;
                     views::reset(plan, schematic, &rename.new, Scope::Replicated)?;

@@ -4,6 +4,7 @@
 //! It is optional, and retained until a backup holds it. Each transaction has one [`changeset`], keyed
 //! and split like its [log record](super::record).
 
+use std::ops::Bound::{Excluded, Unbounded};
 use std::ops::ControlFlow;
 
 use bonsaidb_store::{ALL_KEYS, Direction, Plan, Read, Scope, Snapshot, TableId};
@@ -123,6 +124,33 @@ pub fn visit(
     last.map_or(Ok(()), |(transaction, changes)| {
         visit(transaction, Ok(changes))
     })
+}
+
+/// Plans the deletion of the history up to the last before-image of a container. No earlier state can then be restored.
+pub(crate) fn trim_past(plan: &mut Plan<'_>, snapshot: &Snapshot, container: &str) -> Result<()> {
+    let Some(history) = find(snapshot) else {
+        return Ok(());
+    };
+    let (prefix, mut end) = (key_of(container, &[]), 0);
+    visit(snapshot, history, |transaction, changes| {
+        // No state before a damaged changeset can be restored anyway.
+        let changes = changes.unwrap_or_default();
+        let images = read(&changes).unwrap_or_default();
+        if images.iter().any(|(key, _)| key.starts_with(&prefix)) {
+            end = transaction + 1;
+        }
+        Ok(())
+    })?;
+    let end = end.to_be_bytes();
+    for key in intact_keys(
+        snapshot,
+        history,
+        (Unbounded, Excluded(&end[..])),
+        usize::MAX,
+    )? {
+        plan.delete(history, key);
+    }
+    Ok(())
 }
 
 /// A key and its before-image.

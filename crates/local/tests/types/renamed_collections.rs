@@ -315,3 +315,35 @@ fn incremental_backups_and_the_history_cross_a_rename() {
     backups(&db).restore_until("default", then, "then").unwrap();
     check_tree(&db.storage().database::<Office>("then").unwrap(), &headers);
 }
+
+/// The restore took the insert of a stray note for that of the first memo, and left the memo out.
+#[test]
+fn the_history_of_an_emptied_collection_removes_no_document() {
+    let [folder, location] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let at = || StorageConfiguration::new(&folder).keep_history(true);
+    let db = Database::open::<Before>(at()).unwrap();
+    let (headers, before) = (fill(&db), db.last_transaction_id().unwrap().unwrap());
+    drop(db);
+    let db = Database::open::<Unpinned>(at()).unwrap();
+    let stray = Note {
+        parent: None,
+        text: String::new(),
+        body: String::new(),
+    };
+    stray.clone().push_into(&db).unwrap().delete(&db).unwrap();
+    let after = db.last_transaction_id().unwrap().unwrap();
+    drop(db);
+
+    let db = Database::open::<Office>(at()).unwrap();
+    stray.push_into(&db).unwrap();
+    let backups = IncrementalBackups::new(&db.storage(), location.path().to_owned());
+    backups.add().unwrap();
+    let refused = backups.restore_until("default", before, "before");
+    assert!(matches!(
+        refused,
+        Err(bonsaidb_local::Error::StateNotInBackups { .. })
+    ));
+    backups.restore_until("default", after, "after").unwrap();
+    let restored = db.storage().database::<Office>("after").unwrap();
+    assert_eq!(Note::find(&restored).headers().unwrap(), headers);
+}

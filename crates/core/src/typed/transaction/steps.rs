@@ -127,6 +127,7 @@ impl Steps {
     ///
     /// Ids, revisions, references and attachments stay, and its indexes are built again. The schema lists only the new collection.
     /// Renames run before all other steps, which name the new type. The step fails if both collections have documents.
+    /// After you have emptied one of them, no point-in-time restore reaches an earlier state that is not backed up yet.
     ///
     /// Afterwards, a program that names `former` gets [`Error::CollectionRenamed`](crate::Error::CollectionRenamed).
     pub fn rename_collection(&mut self, name: &str, former: impl FormerName, new: CollectionName) {
