@@ -1,7 +1,7 @@
 //! The state that all components of one open database share: the handle to its tables, its schema, its open collections
 //! and its options. It also counts writes, to trigger background maintenance.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use bonsaidb_collections::LiteMap;
@@ -58,6 +58,10 @@ pub struct Context {
     pub(crate) collections: LiteMap<CollectionName, Collection>,
     /// The collections that wait for their rename, each with the error for its uses.
     pub(crate) awaited: Vec<(CollectionName, core::Error)>,
+    /// Each former name of a collection, with the present one.
+    pub(crate) former_names: Vec<(CollectionName, CollectionName)>,
+    /// Whether there may be payers or queued cascades. Those outlast the access rules, as after a rollback.
+    pub(crate) was_governed: AtomicBool,
     pub(crate) mismatches: Mismatches,
     pub(crate) replica: ReplicaState,
     pub(crate) change_count: AtomicU64,
@@ -66,6 +70,11 @@ pub struct Context {
 }
 
 impl Context {
+    #[inline]
+    pub(crate) fn was_governed(&self) -> bool {
+        self.was_governed.load(Ordering::Acquire)
+    }
+
     /// In a replicated database, returns the function that asks the cluster which ids a collection may assign.
     pub(crate) fn id_share(
         &self,

@@ -1,7 +1,7 @@
 //! The redaction of errors that name documents which the caller may not read.
 
 use bonsaidb_core::Error;
-use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::document::{DocumentId, Header, Revision};
 use bonsaidb_core::schema::CollectionName;
 
 /// The revision of a hidden document.
@@ -9,6 +9,15 @@ pub const REDACTED: Revision = Revision {
     id: 0,
     sha256: [0; 32],
 };
+
+/// Returns the error for an id that a new document cannot have. It equals the conflict with a hidden document.
+pub(crate) fn id_taken(collection: &CollectionName, id: &DocumentId) -> crate::Error {
+    let header = Header {
+        id: id.clone(),
+        revision: REDACTED,
+    };
+    Error::DocumentConflict(collection.clone(), Box::new(header)).into()
+}
 
 /// Removes from an error the ids, hashes and keys of the documents for which `may_get` is false.
 pub fn redact(mut error: Error, may_get: &dyn Fn(&CollectionName, &DocumentId) -> bool) -> Error {

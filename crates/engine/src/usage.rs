@@ -4,11 +4,14 @@
 //! 2. A counter in the meta table has the sums of each payer. Every write of such a row changes it in the same transaction.
 //! 3. Backups and the history have the payer in front of the contents, so a restore counts the documents again.
 
-use bonsaidb_store::{Read, Snapshot, counters};
+use std::collections::BTreeMap;
+use std::ops::Bound::Included;
+
+use bonsaidb_store::{Database, Read, Scope, Snapshot, counters};
 use serde::{Deserialize, Serialize};
 
-use crate::Result;
-use crate::tables::{ABSENT, META_TABLE, read_row, replicated_table};
+use crate::tables::{ABSENT, META_TABLE, intact_keys, read_row, replicated_table};
+use crate::{Error, Result};
 
 const KEY_PREFIX: &[u8; 6] = b"usage/";
 /// The start of contents that have a payer in front. It is random, since earlier backups have plain contents.
@@ -60,6 +63,23 @@ pub fn has_payers(snapshot: &Snapshot) -> bool {
         && first().map_or(true, |keys| {
             keys.iter().any(|key| key.starts_with(KEY_PREFIX))
         })
+}
+
+/// Replaces all counters by these bytes and documents of each payer, after a salvage.
+pub fn replace_all(store: &Database, sums: &BTreeMap<u64, [i64; 2]>) -> Result<()> {
+    store.transact(|plan| {
+        let meta = plan.table(META_TABLE, Scope::Replicated)?;
+        let (first, last) = (key(0), key(u64::MAX));
+        let all = (Included(&first[..]), Included(&last[..]));
+        for stored in intact_keys(&store.snapshot()?, meta, all, usize::MAX)? {
+            plan.delete(meta, stored);
+        }
+        for (payer, sum) in sums {
+            plan.put_slices(meta, &key(*payer), &counters::sum(None, *sum));
+        }
+        Ok::<_, Error>(())
+    })?;
+    Ok(())
 }
 
 /// Puts the payer in front of contents, for a backup.

@@ -162,6 +162,13 @@ impl Engine {
         }
         let transaction_log = TransactionLog::open(&snapshot, &schematic)?;
         let awaited = renames::awaited(&snapshot, &schematic, &steps, &options, is_replica)?;
+        let former_names = steps.former_names();
+        let former_names = former_names.map(|(former, new)| (former.clone(), new.clone()));
+        // The leader of a replica may be of another release.
+        let was_governed = schematic.is_governed()
+            || is_replica
+            || crate::usage::has_payers(&snapshot)
+            || !crate::cascades::read(&snapshot, None, 1).is_ok_and(|queued| queued.is_empty());
         let context = Context {
             name: name.to_owned(),
             schematic,
@@ -173,6 +180,8 @@ impl Engine {
             idempotency_table: table(IDEMPOTENCY_TABLE),
             collections,
             awaited,
+            former_names: former_names.collect_vec(),
+            was_governed: was_governed.into(),
             mismatches: Mismatches::default(),
             replica,
             change_count: 0.into(),

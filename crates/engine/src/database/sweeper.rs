@@ -14,6 +14,7 @@ use bonsaidb_core::schema::ViewName;
 use super::Engine;
 use crate::alarm::now;
 use crate::catalog::step_records::StepRecords;
+use crate::tables::{has_rows, stored_collections};
 use crate::views::Expired;
 use crate::write::EVICTION_BATCH;
 use crate::{Error, Result, cascades};
@@ -38,8 +39,7 @@ pub(super) fn start(engine: &Arc<Engine>) {
             skipped: None,
         })
         .collect_vec();
-    let has_cascades =
-        engine.schematic.is_governed() && !engine.schematic.foreign_keys().is_empty();
+    let has_cascades = engine.was_governed() && !engine.schematic.foreign_keys().is_empty();
     if (has_cascades || !sweepers.is_empty()) && !engine.options.read_only {
         let (weak, sweepers) = (Arc::downgrade(engine), Mutex::new(sweepers));
         // Runs never overlap, so the lock is always free.
@@ -59,12 +59,7 @@ fn run(engine: &Engine, sweepers: &mut [Sweeper]) -> Option<Duration> {
     let next = sweepers
         .iter_mut()
         .map(|sweeper| sweeper.sweep(engine))
-        .chain(
-            engine
-                .schematic
-                .is_governed()
-                .then(|| finish_cascades(engine)),
-        )
+        .chain(engine.was_governed().then(|| finish_cascades(engine)))
         .filter_map(|swept| match swept {
             Ok(next) => next,
             Err(error) if error.is_closed() => None,
@@ -82,6 +77,9 @@ fn run(engine: &Engine, sweepers: &mut [Sweeper]) -> Option<Duration> {
 /// Continues each queued cascade. A batch that leaves some requests the next run itself.
 fn finish_cascades(engine: &Engine) -> Result<Option<Duration>> {
     engine.store.transact(|_| Ok::<_, Error>(()))?; // As in `sweep`.
+    if !engine.schematic.is_governed() && lacks_collections(engine)? {
+        return Ok(None); // The release that has queued them may know more referrers.
+    }
     let (mut after, mut outcome) = (None, Ok(None));
     loop {
         let mut targets = cascades::read(&engine.store.snapshot()?, after.as_ref(), TARGETS_MAX)?;
@@ -100,6 +98,17 @@ fn finish_cascades(engine: &Engine) -> Result<Option<Duration>> {
         }
         after = targets.pop();
     }
+}
+
+/// Whether a collection that the schema lacks has documents.
+fn lacks_collections(engine: &Engine) -> Result<bool> {
+    let snapshot = engine.store.snapshot()?;
+    for (name, documents) in stored_collections(&snapshot) {
+        if !engine.collections.contains_key(&name) && has_rows(&snapshot, documents)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// The deletions of one collection.

@@ -230,7 +230,7 @@ pub(crate) fn length(bytes: &[u8], id: &[u8]) -> Result<usize> {
 }
 
 /// Returns the length of the contents in a row.
-pub(crate) fn contents_length(bytes: &[u8], id: &[u8]) -> Result<usize> {
+pub fn contents_length(bytes: &[u8], id: &[u8]) -> Result<usize> {
     Ok(split(bytes, id)?.length)
 }
 

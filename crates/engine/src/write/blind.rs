@@ -76,7 +76,7 @@ impl CollectionPlanner<'_> {
             (collection.recorded_types(plan)).is_ok_and(|types| !types.holds_other_than(writer))
         };
         !collection.has_lazy_views
-            && !self.context.schematic.is_governed()
+            && !self.context.was_governed()
             && self.eager.views.is_empty()
             && self.before_images.is_none()
             && self.checker.is_none()

@@ -99,7 +99,7 @@ impl Constraints {
         let link = |key: &ForeignKey| {
             Some(Link {
                 key: key.clone(),
-                is_deferrable: schematic.is_governed() && !may_restrict(schematic, key),
+                is_deferrable: !may_restrict(schematic, key),
                 index: Arc::clone(views.get(&key.index)?),
             })
         };

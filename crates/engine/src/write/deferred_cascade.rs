@@ -1,7 +1,6 @@
 //! The transactions that begin and continue a [deferred cascade](crate::cascades).
 
-use bonsaidb_core as core;
-use bonsaidb_core::document::{DocumentId, Header};
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::Plan;
 
@@ -10,7 +9,7 @@ use super::constraints::Link;
 use super::integrity::WRITE_BYTES;
 use super::transaction::TransactionPlanner;
 use crate::changeset::key_of;
-use crate::redact::REDACTED;
+use crate::redact::id_taken;
 use crate::sync::WaitPolicy;
 use crate::tables::has_row;
 use crate::{Result, cascades};
@@ -24,9 +23,12 @@ impl Writer {
         let (mut writes, context) = (TransactionPlanner::new(self, None), &self.context);
         let mut known = Vec::new();
         for (name, id) in targets {
+            let renamed = context
+                .former_names
+                .iter()
+                .find(|(former, _)| former == name);
             // A program without the collection leaves it to the next one.
-            if let Ok(position) = writes.position(context.schematic.new_name(name).unwrap_or(name))
-            {
+            if let Ok(position) = writes.position(renamed.map_or(name, |(_, new)| new)) {
                 known.push((position as usize, id, cascades::key(name, id)));
             }
         }
@@ -96,15 +98,19 @@ impl TransactionPlanner<'_> {
             .constraints
             .get(name)
             .is_some_and(|one| one.incoming.iter().any(|link| link.is_deferrable));
-        if has_queue
-            && self.restored.is_none()
-            && has_row(plan, self.writer.context.meta, &cascades::key(name, id))?
-        {
-            let header = Header {
-                id: id.clone(),
-                revision: REDACTED,
-            };
-            return Err(core::Error::DocumentConflict(name.clone(), Box::new(header)).into());
+        if !has_queue || self.restored.is_some() {
+            return Ok(());
+        }
+        // A target keeps the name under which it was queued.
+        let context = &self.writer.context;
+        let renames = context.former_names.iter().filter(|(_, new)| new == name);
+        for queued_as in renames.map(|(former, _)| former).chain([name]) {
+            // A restore to an earlier time has the document again.
+            if has_row(plan, context.meta, &cascades::key(queued_as, id))?
+                && !has_row(plan, context.collection(name)?.documents, id)?
+            {
+                return Err(id_taken(name, id));
+            }
         }
         Ok(())
     }

@@ -58,6 +58,19 @@ impl Writer {
     }
 }
 
+/// Returns the id that a command has chosen for a document that it may create.
+pub(super) fn chosen_id(command: &Command) -> Option<&DocumentId> {
+    match command {
+        Command::Insert { id, .. } => id.as_ref(),
+        Command::Overwrite { id, .. }
+        | Command::Save {
+            id, revision: None, ..
+        } => Some(id),
+        Command::Upsert(upsert) => upsert.id.as_ref(),
+        _ => None,
+    }
+}
+
 /// Plans deletions from the collection at a position.
 type Eviction<'e> = dyn Fn(&mut TransactionPlanner<'_>, &mut Plan<'_>, u32) -> Result<bool> + 'e;
 
@@ -66,18 +79,9 @@ impl TransactionPlanner<'_> {
     /// changes, so the new documents inherit no references, and keep those that the transaction adds.
     pub(super) fn free_ids(&mut self, plan: &mut Plan<'_>, operations: &[Operation]) -> Result<()> {
         for operation in operations {
-            let id = match &operation.command {
-                Command::Insert { id, .. } => id.as_ref(),
-                Command::Overwrite { id, .. }
-                | Command::Save {
-                    id, revision: None, ..
-                } => Some(id),
-                Command::Upsert(upsert) => upsert.id.as_ref(),
-                _ => None,
-            };
-            if let Some(id) = id {
+            if let Some(id) = chosen_id(&operation.command) {
                 let position = self.position(&operation.collection)?;
-                if self.writer.context.schematic.is_governed() {
+                if self.writer.context.was_governed() {
                     self.check_not_queued(plan, &operation.collection, id)?;
                 }
                 let is_evicted = match self.evict(plan, position, id) {

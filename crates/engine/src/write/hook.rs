@@ -18,6 +18,9 @@ pub(super) trait Hook {
     /// Starts an attempt. Fails if there were too many, since a write with a hook takes only short leases.
     fn begin(&mut self, plan: &mut Plan<'_>) -> Result<()>;
 
+    /// Checks the ids that the operations have chosen, before any of them is planned.
+    fn check_ids(&self, plan: &mut Plan<'_>, operations: &[Operation]) -> Result<()>;
+
     /// Checks and plans an operation on one document. Returns `None` if it needs no checks, and is not planned.
     fn plan_operation(
         &mut self,

@@ -66,7 +66,7 @@ impl<'a> TransactionPlanner<'a> {
         // Taken before the other actions: a new reference to a deleted document is refused, not cascaded.
         let new_references = self.take_new_references(plan)?;
         // From here on, no deleted id is used again.
-        self.may_defer = self.restored.is_none();
+        self.may_defer = self.restored.is_none() && self.writer.context.schematic.is_governed();
         self.apply_referential_actions(plan)?;
         self.clear_stale(plan, stale)?;
         while self.free_unique_keys(plan)? {

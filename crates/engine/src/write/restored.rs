@@ -2,6 +2,7 @@
 //! that wrote them, each collection's auto-increment counters, and the record of the steps.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 
 use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::key::KeyLayout;
@@ -61,6 +62,9 @@ impl Restored {
     pub(super) fn plan(&self, plan: &mut Plan<'_>, context: &Context) -> Result<()> {
         for counters in &self.counters {
             counters.plan(plan, context)?;
+        }
+        if !self.payers.is_empty() || !self.cascades.is_empty() {
+            context.was_governed.store(true, Ordering::Release);
         }
         for (collection, id) in &self.cascades {
             plan.put_slices(context.meta, &cascades::key(collection, id), &[]);

@@ -282,6 +282,9 @@ impl<'a> TransactionPlanner<'a> {
             self.free_ids(plan, operations)?;
             // At once, so that the operations may also reuse the ids of the documents that this deletes.
             self.apply_referential_actions(plan)?;
+            if let Some(hook) = &self.hook {
+                hook.check_ids(plan, operations)?;
+            }
         }
         if let Some(restored) = self.restored {
             record_versions(plan, &self.writer.context, operations)?;

@@ -4,6 +4,7 @@ use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::{BorrowedDocument, OwnedDocument};
 use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
 use bonsaidb_core::schema::{CollectionName, Schematic};
+use bonsaidb_engine::catalog::step_records::StepRecords;
 use bonsaidb_engine::tables::{has_row, table_name};
 use bonsaidb_engine::views::map;
 use bonsaidb_store::{Scope, Snapshot};
@@ -97,8 +98,11 @@ impl<'a> ReferenceCheck<'a> {
 /// Whether the cascade of a deleted document is still running.
 fn is_queued(snapshot: &Snapshot, collection: &CollectionName, id: &[u8]) -> bool {
     use bonsaidb_engine::{cascades, tables};
-    matches!(
-        tables::read_row(snapshot, tables::META_TABLE, &cascades::key(collection, id)),
-        Ok(Some(_))
-    )
+    let steps = StepRecords::read(snapshot).unwrap_or_default();
+    let renames = steps.former_names().filter(|(_, new)| *new == collection);
+    let mut names = renames.map(|(former, _)| former).chain([collection]);
+    names.any(|name| {
+        let row = tables::read_row(snapshot, tables::META_TABLE, &cascades::key(name, id));
+        matches!(row, Ok(Some(_)))
+    })
 }

@@ -8,6 +8,7 @@
 //! 3. There are no indexes or change records. They are rebuilt when the database is opened.
 //! 4. The database does not open until the repair is finished.
 //! 5. The transaction log is complete, or starts afresh.
+//! 6. End users pay only for the documents that remain.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,10 +47,12 @@ pub(super) fn repair(database: &Database, salvaged: Salvaged) -> Result<Recovere
         salvaged: &salvaged,
     };
     let found = stored_collections(&snapshot).collect::<BTreeMap<_, _>>();
+    let mut sums = BTreeMap::new();
     let collections = found
         .iter()
-        .map(|(name, documents)| repair.collection(name, *documents));
+        .map(|(name, documents)| repair.collection(name, *documents, &mut sums));
     let collections = collections.collect::<Result<Vec<_>, _>>()?;
+    bonsaidb_engine::usage::replace_all(database, &sums)?;
     let (keys, lost_keys) = repair.repair_kv()?;
     let is_lossless =
         salvaged.is_lossless() && collections.iter().all(|found| found.lost_count == 0);
@@ -160,7 +163,13 @@ impl Repair<'_> {
         Ok(kept)
     }
 
-    fn collection(&self, name: &CollectionName, documents: TableId) -> Result<RecoveredCollection> {
+    /// Repairs a collection, and adds its bytes and documents to the `usage` of their payers.
+    fn collection(
+        &self,
+        name: &CollectionName,
+        documents: TableId,
+        usage: &mut BTreeMap<u64, [i64; 2]>,
+    ) -> Result<RecoveredCollection> {
         let mut lost = LostDocuments::default();
         let (documents_name, overflow_table) = (table_name(name), overflow_table(name));
         for TableKey { table, key } in &self.salvaged.damaged {
@@ -177,6 +186,11 @@ impl Repair<'_> {
             let is_intact = self.is_intact(&packing, id, value)?;
             if !is_intact {
                 lost.add(id);
+            } else if let Some(payer) = packed::payer(value) {
+                let length = id.len() + packed::contents_length(value, id)?;
+                let [bytes, count] = usage.entry(payer).or_default();
+                *bytes += i64::try_from(length).unwrap_or_default();
+                *count += 1;
             }
             Ok(is_intact)
         })?;

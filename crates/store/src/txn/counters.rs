@@ -8,7 +8,8 @@ pub fn decode(row: Option<&[u8]>) -> [u64; 2] {
     [0, 1].map(|at| numbers.get(at).copied().map_or(0, u64::from_le_bytes))
 }
 
-pub(super) fn sum(row: Option<&[u8]>, delta: [i64; 2]) -> [u8; 16] {
+/// Returns a row after `delta` is added to its counters.
+pub fn sum(row: Option<&[u8]>, delta: [i64; 2]) -> [u8; 16] {
     let before = decode(row);
     let [low, high] = [0, 1].map(|at| u128::from(before[at].saturating_add_signed(delta[at])));
     (high << 64 | low).to_le_bytes()

@@ -13,6 +13,7 @@ use super::commands::admit;
 use crate::query::scope::Reach;
 use crate::rules::Rights;
 use crate::write::constraints::NewReference;
+use crate::write::eviction::chosen_id;
 use crate::write::hook::Hook;
 use crate::write::transaction::{Step, TransactionPlanner};
 use crate::{Error, Result};
@@ -64,6 +65,15 @@ impl Hook for Checks<'_> {
                 .membership_indexes()
                 .try_for_each(|index| index.guard(plan, user))
         })
+    }
+
+    fn check_ids(&self, plan: &mut Plan<'_>, operations: &[Operation]) -> Result<()> {
+        for operation in operations {
+            if let Some(id) = chosen_id(&operation.command) {
+                self.check_no_orphans(plan, &operation.collection, id)?;
+            }
+        }
+        Ok(())
     }
 
     fn plan_operation(

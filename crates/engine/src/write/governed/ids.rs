@@ -1,7 +1,7 @@
 //! The ids that a restricted session may give to new documents.
 
 use bonsaidb_core as core;
-use bonsaidb_core::document::{DocumentId, Header};
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::rules::Rules;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::serialization::Value;
@@ -9,7 +9,7 @@ use bonsaidb_store::Plan;
 
 use super::checks::{Checks, built, refused};
 use crate::documents::Collection;
-use crate::redact::REDACTED;
+use crate::redact::id_taken;
 use crate::tables::has_row;
 use crate::write::constraints::{Constraints, Link};
 use crate::{Result, user_code};
@@ -36,12 +36,7 @@ impl Checks<'_> {
                 "is not the canonical encoding of its key",
             ));
         }
-        let is_child = |other| {
-            self.rights
-                .rules(other)
-                .and_then(Rules::parent)
-                .is_some_and(|(_, parent)| parent == name)
-        };
+        let is_child = |other| self.is_child(other, name);
         if id.len() > PARENT_ID_BYTES_MAX && schematic.collections().any(is_child) {
             return Err(refused(
                 name,
@@ -49,14 +44,11 @@ impl Checks<'_> {
                 format!("may have at most {PARENT_ID_BYTES_MAX} bytes"),
             ));
         }
-        let is_id_scope = rules
-            .scope
-            .as_ref()
-            .is_some_and(|scope| scope.index.is_none());
+
         let is_restricted = |found: &Constraints| found.incoming.iter().any(Link::restricts);
         // That would be an update without its rule: the documents of the scope, or those that restrict the deletion, would stay.
         if self.deleted.contains(&(name.clone(), id.clone()))
-            && (is_id_scope && rules.members.is_some()
+            && (is_id_scope(rules) && rules.members.is_some()
                 || self.writer.constraints.get(name).is_some_and(is_restricted))
         {
             return Err(refused(
@@ -65,8 +57,7 @@ impl Checks<'_> {
                 "was deleted by this transaction: update the document instead",
             ));
         }
-        let is_user_id =
-            self.rights.actor.creates_profile || rules.members.is_none() && is_id_scope;
+
         let is_counted = !collection.generates_ids && definition.natural_id.is_none();
         let is_far = |value: Value| match value {
             Value::Unsigned(number) => number >= CHOSEN_ID_END && !collection.ids.has_reached(id),
@@ -76,7 +67,7 @@ impl Checks<'_> {
             _ => false,
         };
         if is_counted
-            && !is_user_id
+            && !self.has_user_ids(rules)
             && definition.layout.decode(id).is_ok_and(is_far)
             && collection.ids.is_sequential(id)
         {
@@ -85,6 +76,44 @@ impl Checks<'_> {
                 "$id",
                 "must be less than 2^52: let the database assign it",
             ));
+        }
+        Ok(())
+    }
+
+    fn is_child(&self, child: &CollectionName, parent: &CollectionName) -> bool {
+        let found = self.rights.rules(child).and_then(Rules::parent);
+        found.is_some_and(|(_, found)| found == parent)
+    }
+
+    /// Whether the id of a document is that of its user.
+    fn has_user_ids(&self, rules: &Rules) -> bool {
+        self.rights.actor.creates_profile || rules.members.is_none() && is_id_scope(rules)
+    }
+
+    /// Fails if a new document would gain the children or attachments of a former one. A salvage can leave those, and so can a
+    /// deletion by a release without their collection.
+    pub fn check_no_orphans(
+        &self,
+        plan: &mut Plan<'_>,
+        name: &CollectionName,
+        id: &DocumentId,
+    ) -> Result<()> {
+        let rules = self
+            .rights
+            .rules(name)
+            .filter(|rules| !self.has_user_ids(rules));
+        let Some(constraints) = rules.and(self.writer.constraints.get(name)) else {
+            return Ok(());
+        };
+        let context = &self.writer.context;
+        for link in &constraints.incoming {
+            let source = link.source();
+            if (self.is_child(source, name) || context.schematic.holds_attachments(source))
+                && !has_row(plan, context.collection(name)?.documents, id)?
+                && !link.referrers(plan, id, 1)?.is_empty()
+            {
+                return Err(id_taken(name, id));
+            }
         }
         Ok(())
     }
@@ -144,15 +173,16 @@ impl Checks<'_> {
                 None => has_row(plan, context.collection(name)?.documents, id)?,
             };
             if is_taken {
-                let header = Header {
-                    id: id.clone(),
-                    revision: REDACTED,
-                };
-                return Err(
-                    core::Error::DocumentConflict(collection.clone(), Box::new(header)).into(),
-                );
+                return Err(id_taken(collection, id));
             }
         }
         Ok(())
     }
+}
+
+fn is_id_scope(rules: &Rules) -> bool {
+    rules
+        .scope
+        .as_ref()
+        .is_some_and(|scope| scope.index.is_none())
 }

@@ -93,6 +93,17 @@ async fn an_unfinished_cascade_keeps_its_id_and_survives_a_restart_and_a_restore
     #[schema(name = "blog", collections = [Bookmark], include = [Blog])]
     struct Bookmarks;
 
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "posts", primary_key = i64)]
+    struct PlainPost {
+        #[references(on_delete = clear)]
+        reply_to: Option<Ref<PlainPost>>,
+    }
+
+    #[derive(Debug, Schema)]
+    #[schema(name = "blog", collections = [PlainPost])]
+    struct WithoutRules;
+
     let [folder, backup, copy] = [(); 3].map(|()| tempdir().unwrap());
     let db = with_posts::<Bookmarks>(&folder);
     Bookmark::push_all(
@@ -123,6 +134,10 @@ async fn an_unfinished_cascade_keeps_its_id_and_survives_a_restart_and_a_restore
     drop(db);
 
     IS_STUCK.store(false, SeqCst);
+    // A release that lacks the bookmarks leaves their cascade to the next one.
+    let db = Database::open::<WithoutRules>(small(&folder)).unwrap();
+    tokio::time::sleep(std::time::Duration::from_millis(300)).await;
+    drop(db);
     let storage = Storage::open(small(&copy).with_schema::<Bookmarks>().unwrap()).unwrap();
     storage.restore(&backup.path().to_owned()).unwrap();
     drop(storage);
@@ -134,6 +149,80 @@ async fn an_unfinished_cascade_keeps_its_id_and_survives_a_restart_and_a_restore
             None
         );
     }
+}
+
+#[tokio::test]
+async fn an_unfinished_cascade_survives_a_rename_and_a_release_without_rules() {
+    /// Only this batch succeeds, so the target stays queued under its former name.
+    const FIRST_BATCH: u64 = 1_100;
+    static IS_STUCK: AtomicBool = AtomicBool::new(false);
+
+    macro_rules! node {
+        ($type:ident, $name:literal) => {
+            #[derive(Debug, Default, Serialize, Deserialize, Collection)]
+            #[collection(name = $name)]
+            struct $type {
+                #[references(on_delete = clear)]
+                parent: Option<Ref<$type>>,
+                #[serde(serialize_with = "unless_stuck")]
+                is_last: bool,
+            }
+        };
+    }
+    node!(Memo, "memos");
+    node!(Page, "pages");
+
+    #[allow(clippy::trivially_copy_pass_by_ref)] // as serde calls it
+    fn unless_stuck<S: serde::Serializer>(is_last: &bool, to: S) -> Result<S::Ok, S::Error> {
+        if *is_last && IS_STUCK.load(SeqCst) {
+            return Err(serde::ser::Error::custom("stuck"));
+        }
+        to.serialize_bool(*is_last)
+    }
+
+    #[derive(Schema)]
+    #[schema(name = "blog", collections = [Author, Memo])]
+    struct Before;
+
+    #[derive(Schema)]
+    #[schema(name = "blog", collections = [Author, Page], steps = rename)]
+    struct After;
+
+    /// It has dropped the finished step too.
+    #[derive(Schema)]
+    #[schema(name = "blog", collections = [Page])]
+    struct WithoutRules;
+
+    fn rename(steps: &mut bonsaidb_core::transaction::Steps) {
+        steps.rename_collection("pages", "memos", Page::collection_name());
+    }
+
+    let folder = tempdir().unwrap();
+    let db = Database::open::<Before>(small(&folder)).unwrap();
+    let root = Memo::default().push_into(&db).unwrap();
+    let child = |number| Memo {
+        parent: Some(Ref::new(root.header.id)),
+        is_last: number > FIRST_BATCH,
+    };
+    Memo::push_all((1..=MANY).map(child), &db).unwrap();
+    IS_STUCK.store(true, SeqCst);
+    root.delete(&db).unwrap();
+    drop(db);
+
+    let reuse = |db: &Database| Page::default().insert_into(&root.header.id, db);
+    for open in [Database::open::<After>, Database::open::<WithoutRules>] {
+        let db = open(small(&folder)).unwrap();
+        let error = reuse(&db).unwrap_err().error;
+        assert!(matches!(error, Error::DocumentConflict(..)), "{error}");
+        assert_eq!(db.verify().unwrap(), []);
+    }
+    IS_STUCK.store(false, SeqCst);
+    let db = Database::open::<WithoutRules>(small(&folder)).unwrap();
+    eventually(async || reuse(&db).is_ok()).await;
+    assert_eq!(
+        Page::get(&MANY, &db).unwrap().unwrap().contents.parent,
+        None
+    );
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! The limits of each end user, and the usage that they are compared with.
 
+use bonsaidb_local::Storage;
+use bonsaidb_local::config::StorageConfiguration;
 use futures_util::future::join_all;
 
 use super::blog::*;
@@ -175,4 +177,53 @@ async fn a_validator_does_not_move_a_document_to_the_writer_or_block_a_deletion(
     site.docs(&ada, "DELETE votes/1", Value::Null)
         .await
         .expect(204);
+}
+
+#[tokio::test]
+async fn a_closure_of_a_release_without_rules_keeps_the_payer() {
+    use bonsaidb_core::connection::StorageConnection;
+    use bonsaidb_core::transaction::Transact;
+
+    #[derive(Debug, Default, Serialize, Deserialize, Collection)]
+    #[collection(name = "authors")]
+    #[serde(default)]
+    struct Author {
+        name: String,
+    }
+
+    #[derive(bonsaidb_core::schema::Schema)]
+    #[schema(name = "blog", collections = [Author])]
+    struct WithoutRules;
+
+    let (site, ada, _) = Site::blog(limits()).await;
+    let (folder, id) = (site.close().await, ada["id"].as_u64().unwrap());
+    let at = StorageConfiguration::new(folder.path()).with_schema::<WithoutRules>();
+    let storage = Storage::open(at.unwrap()).unwrap();
+    let db = storage.database::<WithoutRules>("site").unwrap();
+    let [bytes, _] = db.usage_of(id).unwrap();
+    db.transact(|tx| tx.get_mut::<Author>(&id).map(|one| one.name.push('!')))
+        .unwrap();
+    assert_eq!(db.usage_of(id).unwrap(), [bytes + 1, 1]);
+    Author::get(&id, &db).unwrap().unwrap().delete(&db).unwrap();
+    assert_eq!(db.usage_of(id).unwrap(), [0, 0]);
+}
+
+#[tokio::test]
+async fn nobody_pays_for_what_a_salvage_has_lost() {
+    let (site, ada, _) = Site::blog(limits()).await;
+    site.write(&ada, 10).await.expect(201);
+    let before = site.usage(&ada).await;
+    let diary = json!({"text": "lost diary"});
+    site.docs(&ada, "POST diaries", diary).await.expect(201);
+    let folder = site.close().await;
+    let file = folder.path().join("site/data.btree");
+    let mut bytes = std::fs::read(&file).unwrap();
+    while let Some(at) = bytes.windows(10).position(|text| text == b"lost diary") {
+        bytes[at] = b'L';
+    }
+    std::fs::write(file, bytes).unwrap();
+    let at = StorageConfiguration::new(folder.path()).with_schema::<Blog>();
+    bonsaidb_maintenance::recover_database(at.unwrap(), "site").unwrap();
+    let site = Site::open_blog(folder, limits()).await;
+    assert_eq!(site.usage(&ada).await, before);
 }

@@ -2,6 +2,7 @@
 
 mod many_parents;
 mod non_interference;
+mod rollbacks;
 mod writes;
 
 use bonsaidb_core::access::{Audience, statements};

@@ -1,0 +1,47 @@
+//! What a release without the collection of the children leaves behind.
+
+use bonsaidb_core::Error;
+use bonsaidb_core::find::Findable;
+use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_core::transaction::Transact;
+
+use super::*;
+use crate::access_rules::fixture::fails;
+
+#[test]
+fn nobody_gains_the_children_of_a_deleted_parent() {
+    #[derive(Schema)]
+    #[schema(name = "site", collections = [Member, Recipe])]
+    struct Older;
+
+    let folder = tempfile::tempdir().unwrap();
+    let at = || StorageConfiguration::new(&folder);
+    let db = Database::open::<Site>(at()).unwrap();
+    let recipe = soup(false).push_into(&db).unwrap();
+    comment(1, ANN).push_into(&db).unwrap();
+    drop(db);
+    recipe
+        .delete(&Database::open::<Older>(at()).unwrap())
+        .unwrap();
+
+    let db = Database::open::<Site>(at()).unwrap();
+    let rules = statements(db.schematic(), "default", Audience::Users);
+    let bob = session_of::<Site>(&db, BOB, rules.into());
+    let own = || Recipe {
+        author: BOB,
+        ..soup(false)
+    };
+    fails(own().insert_into(&1, &bob), "DocumentConflict");
+    fails(own().overwrite_into(&1, &bob), "DocumentConflict");
+    let in_closure = bob.transact(|tx| {
+        own().insert_into(&1, tx)?;
+        assert!(Comment::get(&1, tx)?.is_none());
+        assert_eq!(Comment::find(tx).count()?, 0);
+        Ok::<_, Error>(())
+    });
+    in_closure.unwrap_err();
+    assert!(Comment::get(&1, &bob).unwrap().is_none());
+    own().insert_into(&2, &bob).unwrap();
+    // An operator can put the parent back.
+    soup(false).insert_into(&1, &db.with_validators()).unwrap();
+}
