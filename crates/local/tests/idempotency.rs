@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::{Arc, Barrier};
 
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::{Connection, StorageConnection};
+use bonsaidb_core::connection::{Connection, ReadLevel, StorageConnection};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::keyvalue::{KeyTransaction, KeyValue};
@@ -122,6 +122,19 @@ fn a_retry_returns_the_first_results_and_changes_nothing() {
         let found = found.iter().filter(|note| note.contains("another"));
         assert_eq!(found.count(), count);
     }
+}
+
+#[test]
+fn a_read_level_keeps_the_token() {
+    let folder = tempfile::tempdir().unwrap();
+    let db = open(folder.path());
+    let once = db
+        .with_token(token(0, 1))
+        .with_read_level(ReadLevel::Current);
+    for _ in 0..2 {
+        Transaction::from(push("once")).apply(&once).unwrap();
+    }
+    assert_eq!(notes(&db).len(), 1);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::collections::btree_map::Entry;
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncLowLevelConnection, HasSchema};
-use bonsaidb_core::document::{DocumentId, Header};
+use bonsaidb_core::document::{DocumentId, Header, Revision};
 use bonsaidb_core::internal::expr::syntax::parse_paths;
 use bonsaidb_core::internal::request::write::{Modification, Target, UpsertCommand};
 use bonsaidb_core::internal::value::json::Json;
@@ -114,7 +114,7 @@ pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
     let upserts: Vec<_> = (transaction.operations.iter())
         .map(|one| matches!(one.command, Command::Upsert(_)).then(|| one.clone()))
         .collect();
-    let results = idempotency::handle(&context, &database)
+    let mut results = idempotency::handle(&context, &database)
         .apply_transaction(transaction)
         .await
         .map_err(|error| {
@@ -125,10 +125,39 @@ pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
             }
             error.into()
         })?;
+    for (result, upsert) in results.iter_mut().zip(&upserts) {
+        if let Some(upsert) = upsert {
+            add_stored_contents(&database, upsert, result).await;
+        }
+    }
     let items = (results.iter().zip(&upserts).zip(&ignored))
         .map(|((result, upsert), ignored)| item(&database, result, upsert.as_ref(), ignored));
     let items = items.collect::<Vec<_>>().join(&b',');
     Ok(Response::new(200, [&b"["[..], &items, b"]"].concat()))
+}
+
+/// Reads the contents that an upsert has stored, if they differ from those of its operation. A retry has other generated defaults.
+async fn add_stored_contents(
+    database: &AsyncDatabase,
+    upsert: &Operation,
+    result: &mut OperationResult,
+) {
+    let (Command::Upsert(sent), OperationResult::Upserted(result)) = (&upsert.command, result)
+    else {
+        return;
+    };
+    if result.contents.is_some()
+        || result.header.revision.sha256 == Revision::new(&sent.contents).sha256
+    {
+        return;
+    }
+    let read = database.get_from_collection(result.header.id.clone(), &upsert.collection);
+    // The transaction has committed, so a failed read is no error of the request.
+    if let Ok(Some(stored)) = read.await
+        && stored.header == result.header
+    {
+        result.contents = Some(stored.contents);
+    }
 }
 
 /// Returns the JSON of a result. That of an upsert needs its operation.

@@ -1,5 +1,7 @@
 //! Tests of the operations `upsert` and `get_or_insert` of a transaction.
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use super::*;
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
@@ -57,4 +59,32 @@ async fn a_result_has_the_stored_document_and_tells_whether_it_is_new() {
     ] {
         fixture.fails(post(json!([change])), 400, detail).await;
     }
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "invitations")]
+struct Invitation {
+    name: String,
+    #[serde(default = "next_code")]
+    code: u64,
+}
+
+fn next_code() -> u64 {
+    static NEXT: AtomicU64 = AtomicU64::new(1);
+    NEXT.fetch_add(1, Ordering::Relaxed)
+}
+
+/// It had the defaults of the retry, which were never stored.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_result_of_a_retry_has_the_stored_defaults() {
+    let fixture = Fixture::of::<Invitation>().await;
+    let changes = json!([
+        {"upsert": "invitations", "id": 1, "doc": {"name": "a"}},
+        {"get_or_insert": "invitations", "id": 2, "doc": {"name": "b"}},
+    ]);
+    let post = Request::new(Method::Post, ["db", "work", "transaction"])
+        .with_header("idempotency-key", "key")
+        .with_body(changes.to_string());
+    let first = fixture.ok(post.clone()).await;
+    assert_eq!(fixture.ok(post).await, first);
 }

@@ -29,7 +29,12 @@ impl Database {
     /// Returns a handle whose reads have this level if the database is replicated.
     #[must_use]
     pub fn with_read_level(&self, level: ReadLevel) -> Self {
-        self.clone().with_context(RequestContext::at(level))
+        let context = self.context();
+        self.clone().with_context(RequestContext {
+            token: context.token,
+            is_retry: context.is_retry,
+            ..RequestContext::at(level)
+        })
     }
 
     /// Returns a handle for one idempotent transaction: a retry with the same token returns the first results and changes nothing,
