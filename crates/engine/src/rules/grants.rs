@@ -36,6 +36,7 @@ impl<'a> Rights<'a> {
         if self.is_open(rules, grants) {
             return Ok(true);
         }
+        self.check_fields(reader, (collection, rules), grants)?;
         let is_salvaged = Cell::new(false);
         let key = |column: &Column| {
             self.decoded_key(collection, column, document).or_else(|| {

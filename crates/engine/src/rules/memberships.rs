@@ -88,7 +88,7 @@ impl MembershipView {
 pub struct MembershipIndex<'a> {
     context: &'a Context,
     view: &'a ViewIndex,
-    definition: &'a IndexDefinition,
+    pub(super) definition: &'a IndexDefinition,
     hints: &'a Hints,
 }
 

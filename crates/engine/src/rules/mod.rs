@@ -14,6 +14,7 @@ mod hints;
 mod memberships;
 #[cfg(feature = "search")]
 mod partitions;
+mod renamed;
 mod rights;
 mod scopes;
 mod view_keys;

@@ -86,6 +86,8 @@ pub struct Rights<'a> {
     pub actor: &'a Actor,
     /// A membership that was seen lasts, so that a transaction may remove its own user before others.
     held: RefCell<Held>,
+    /// The addresses of the lists of grants that have passed `check_fields`.
+    pub(super) checked: RefCell<Vec<usize>>,
     /// Whether one membership may stand for all in its scope. It may not if the request could remove another, and need it later.
     pub uses_hints: bool,
     /// Whether queries also read uncommitted documents. The stored ones then do not tell which parents a filter needs.
@@ -99,6 +101,7 @@ impl<'a> Rights<'a> {
             indexes,
             actor,
             held: RefCell::default(),
+            checked: RefCell::default(),
             uses_hints: true,
             has_own_writes: false,
         }
@@ -107,6 +110,7 @@ impl<'a> Rights<'a> {
     /// Forgets the memberships that were seen, before another state is read.
     pub fn reset(&self) {
         self.held.borrow_mut().clear();
+        self.checked.borrow_mut().clear();
     }
 
     /// Returns the rules of a collection, if they bind the actor.

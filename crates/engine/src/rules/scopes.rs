@@ -49,6 +49,7 @@ impl<'a> Rights<'a> {
         let Some(rules) = self.check_read(name, DocumentAction::List)? else {
             return Ok(None);
         };
+        self.check_fields(reader, (name, rules), &rules.read)?;
         if let Some(scope) = rules.scope.as_ref().filter(|_| rules.is_read_by_scope()) {
             let reads = |one: &Membership| rules.read.iter().any(|grant| one.is_in(&grant.group));
             let keys = self.scope_keys(reader, rules, &scope.column, &reads)?;
@@ -280,6 +281,7 @@ impl<'a> Rights<'a> {
                 listed,
             );
         };
+        self.check_fields(reader, (name, rules), &rules.read)?;
         let mut granted = self.own_branches(reader, rules)?;
         listed.is_complete &=
             self.add_parents(reader, (name, rules), filter, listed.limit, &mut granted)?;

@@ -1,4 +1,4 @@
-//! What a release without the collection of the children leaves behind.
+//! Access rules across a rollback to an older release.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::find::Findable;
@@ -44,4 +44,48 @@ fn nobody_gains_the_children_of_a_deleted_parent() {
     own().insert_into(&2, &bob).unwrap();
     // An operator can put the parent back.
     soup(false).insert_into(&1, &db.with_validators()).unwrap();
+}
+
+#[test]
+fn the_default_of_a_renamed_field_grants_nothing() {
+    #[derive(Debug, Default, Serialize, Deserialize, Collection)]
+    #[collection(name = "posts")]
+    #[access(read = users.when(!draft))]
+    struct Old {
+        title: String,
+        #[serde(default)]
+        draft: bool,
+    }
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "posts")]
+    #[access(read = users.when(!hidden))]
+    struct New {
+        title: String,
+        #[serde(default, alias = "draft")]
+        hidden: bool,
+    }
+
+    let folder = tempfile::tempdir().unwrap();
+    let at = || StorageConfiguration::new(&folder);
+    let db = Database::open::<Old>(at()).unwrap();
+    let rules = statements(db.schematic(), "default", Audience::Users);
+    Old::default().insert_into(&1, &db).unwrap();
+    drop(db);
+
+    let db = Database::open::<New>(at()).unwrap();
+    let secret = New {
+        title: "secret".into(),
+        hidden: true,
+    };
+    secret.insert_into(&2, &db).unwrap();
+    let bob = session_of::<New>(&db, BOB, rules.clone().into());
+    assert_eq!(New::find(&bob).count().unwrap(), 1);
+    drop((bob, db));
+
+    let db = Database::open::<Old>(at()).unwrap();
+    let bob = session_of::<Old>(&db, BOB, rules.into());
+    fails(Old::find(&bob).select(|p| p.title).rows(), "NewerDocument");
+    fails(Old::find(&bob).count(), "NewerDocument");
+    assert_eq!(Old::find(&db).count().unwrap(), 2);
 }
