@@ -94,6 +94,31 @@ impl Checkpoints {
         Ok(Some(this))
     }
 
+    /// Copies the checkpoints under a former name of the collection to the shards that have none.
+    pub fn inherit(
+        &mut self,
+        database: &dyn Service,
+        collection: &CollectionName,
+        former: &CollectionName,
+    ) -> core::Result<()> {
+        let Some(earlier) = Self::read(database, former, &self.name)? else {
+            return Ok(());
+        };
+        let pairs = self.shards.clone().into_iter().zip(earlier.shards);
+        for (pair, shard) in pairs.zip(1..=u16::MAX) {
+            if let (None, Some(checkpoint)) = pair
+                && let Some(keys) = self.advance(collection, shard, checkpoint)?
+            {
+                let write = Write {
+                    shard: Some(shard),
+                    ..Write::with_keys(Transaction::new(), keys)
+                };
+                database.call(Request::Write(write))?;
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the position from which each shard continues. `only_inserts` means that an existing id is an error.
     pub fn positions(&self, start: Start, only_inserts: bool) -> Result<Vec<Checkpoint>> {
         let name = &self.name;

@@ -123,7 +123,14 @@ impl Destination for Typed<'_> {
     type Prepared = Converted;
 
     fn checkpoints(&self, name: &str) -> Result<Option<Checkpoints>> {
-        Ok(Checkpoints::read(self.database, self.name, name)?)
+        let Some(mut checkpoints) = Checkpoints::read(self.database, self.name, name)? else {
+            return Ok(None);
+        };
+        let latest_first = self.schematic.renames().iter().rev();
+        for rename in latest_first.filter(|rename| rename.new == *self.name) {
+            checkpoints.inherit(self.database, self.name, &rename.former)?;
+        }
+        Ok(Some(checkpoints))
     }
 
     fn check_renumber(&self) -> Result<()> {

@@ -8,7 +8,8 @@ use bonsaidb_core::internal::request::page::{Pages, Selection};
 use bonsaidb_core::internal::request::{Request, Response, Service};
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, DocumentAction};
-use bonsaidb_core::schema::Schematic;
+use bonsaidb_core::schema::{Collection, Schema, Schematic};
+use bonsaidb_core::transaction::Steps;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
 use bonsaidb_transfer::Result;
@@ -250,4 +251,41 @@ fn a_restart_does_not_take_assigned_ids_for_those_of_the_input() {
         run(&restart, &interrupted(), "id,number\n1,7"),
         "has assigned ids",
     );
+}
+
+#[test]
+fn an_import_resumes_after_its_collection_is_renamed() {
+    #[derive(Debug, serde::Serialize, serde::Deserialize, Collection)]
+    #[collection(name = "drafts")]
+    struct Draft {
+        text: Option<String>,
+        number: Option<i64>,
+    }
+
+    #[derive(Debug, Schema)]
+    #[schema(name = "notes", collections = [Draft])]
+    struct Before;
+
+    #[derive(Debug, Schema)]
+    #[schema(name = "notes", collections = [Note], steps = steps)]
+    struct After;
+
+    fn steps(steps: &mut Steps) {
+        steps.rename_collection("rename-drafts", "drafts", Note::collection_name());
+    }
+
+    let (folder, input) = (tempfile::tempdir().unwrap(), csv(0..ROWS));
+    let db = Database::open::<Before>(StorageConfiguration::new(folder.path())).unwrap();
+    let mut source = Csv::new("rows.csv", input.as_bytes()).unwrap();
+    fails(
+        Import::new().run_with_progress(&mut source, &db, "drafts", |_| ControlFlow::Break(())),
+        "cancelled",
+    );
+    drop(db);
+
+    let db = Database::open::<After>(StorageConfiguration::new(folder.path())).unwrap();
+    for _ in 0..2 {
+        run(&Import::new().resume(), &db, &input).unwrap();
+        assert_rows(&db, ROWS);
+    }
 }
