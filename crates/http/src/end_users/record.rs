@@ -53,6 +53,9 @@ pub struct EndUser {
     /// The fingerprint of the last session that a provider has begun, and its time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provider_login: Option<(u128, u64)>,
+    /// The documents that an unverified user paid for after the sign-up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub initial_documents: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

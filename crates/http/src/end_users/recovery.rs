@@ -79,6 +79,16 @@ impl EndUsers {
                         account.activate();
                         return Ok(account.save(&self.admin).await?);
                     }
+                    if let Some(initial) = account.record.contents.initial_documents {
+                        let Some(documents) = self.documents_of(id).await? else {
+                            return Ok(()); // A node that has the database decides.
+                        };
+                        // The user has logged in, and a restore of the accounts has lost the verification.
+                        if documents > initial {
+                            account.record.contents.due_at = None;
+                            return Ok(account.save(&self.admin).await?);
+                        }
+                    }
                 }
                 _ => return Ok(()),
             }
@@ -136,6 +146,12 @@ impl EndUsers {
             .get_from_collection(DocumentId::from_u64(id), &collection.name)
             .await?
             .is_some())
+    }
+
+    /// Returns the number of documents that a user pays for, if this node has the database.
+    pub(super) async fn documents_of(&self, id: u64) -> Result<Option<u64>, Error> {
+        self.has_profile(id).await?; // A replica catches up for this read.
+        Ok(self.usage(id).await.map(|[_, documents]| documents))
     }
 
     pub(super) async fn delete_profile(&self, id: u64) -> Result<()> {

@@ -272,6 +272,7 @@ impl EndUsers {
         }
         if self.settings.requires_verification && record.claimed_email.is_some() {
             record.state = State::Unverified;
+            record.initial_documents = self.documents_of(account.record.header.id).await?;
             record.due_at = Some(from_now(self.settings.verification_lifetime));
         } else {
             account.activate();

@@ -193,6 +193,56 @@ async fn required_verification_holds_for_every_transport() {
     site.sign_up("ben").await.expect(201);
 }
 
+/// A restore of only the accounts made it unverified again, and its expiry deleted the posts.
+#[tokio::test]
+async fn an_account_that_has_stored_documents_does_not_expire() {
+    use bonsaidb_core::connection::AsyncLowLevelConnection;
+    use bonsaidb_core::document::DocumentId;
+    use bonsaidb_core::schema::{CollectionName, Qualified};
+    use bonsaidb_core::serialization::{Value as Stored, to_vec};
+    use bonsaidb_core::transaction::Operation;
+
+    let settings = blog::limits().require_verification();
+    let mut site = Site::open_blog(tempdir().unwrap(), settings).await;
+    let (sender, inbox) = mpsc::unbounded_channel();
+    site.server
+        .enable_mail("https://example.org/app/", Postbox(sender))
+        .unwrap();
+    site.inbox = inbox.into();
+    let id = site.sign_up("ada").await.expect(201)["id"]
+        .as_u64()
+        .unwrap();
+    let (mail, admin) = (site.mail().await, site.server.admin().await);
+    let records = CollectionName::new("bonsaidb", "end-users");
+    let record = async || {
+        let found = admin.get_from_collection(DocumentId::from_u64(id), &records);
+        found.await.unwrap().unwrap().contents.into_vec()
+    };
+    let user = User::get_async(&id, &admin).await.unwrap().unwrap();
+    let Stored::Map(mut fields) = Stored::from_slice(&record().await).unwrap() else {
+        panic!("a record is a struct");
+    };
+    site.follow("verify", &mail, PASSWORD).await.expect(204);
+    let mut ada = site.log_in("ada", PASSWORD).await.expect(200);
+    ada["id"] = id.into();
+    site.write(&ada, 10).await.expect(201);
+
+    // Both documents come back, after the time of the expiry.
+    let due_at = fields
+        .iter_mut()
+        .find(|(name, _)| *name == Stored::from("due_at"));
+    due_at.unwrap().1 = Stored::Unsigned(1);
+    let due = to_vec(&Stored::Map(fields)).unwrap();
+    user.contents
+        .overwrite_into_async(&id, &admin)
+        .await
+        .unwrap();
+    let restore = Operation::overwrite(records.clone(), DocumentId::from_u64(id), due.clone());
+    admin.apply_transaction(restore.into()).await.unwrap();
+    eventually(async || record().await != due).await;
+    assert_eq!(site.log_in("ada", PASSWORD).await.kind(), "not-verified");
+}
+
 #[tokio::test]
 async fn mail_never_changes_an_account_with_permissions() {
     let site = Site::new(settings()).await;
