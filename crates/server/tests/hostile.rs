@@ -26,6 +26,7 @@ const HELLO: u8 = 0;
 const REQUEST: u8 = 2;
 const RESPONSE: u8 = 3;
 const FAULT: u8 = 4;
+const PING: u8 = 8;
 const BYE: u8 = 10;
 
 /// A client that sends raw frames.
@@ -46,16 +47,24 @@ fn request(session: u64, operation: &Control) -> Vec<u8> {
 
 impl RawClient {
     fn connect(server: &Server) -> Self {
+        Self::connect_from(server, Ipv4Addr::LOCALHOST)
+    }
+
+    fn connect_from(server: &Server, address: Ipv4Addr) -> Self {
         let (near, far) = tokio::io::duplex(100_000);
         let server = server.clone();
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+        let address = SocketAddr::from((address, 0));
         tokio::spawn(async move { server.serve(far, address, Transport::Bonsai).await });
         Self(near)
     }
 
     async fn handshake(server: &Server) -> Self {
+        Self::handshake_from(server, Ipv4Addr::LOCALHOST).await
+    }
+
+    async fn handshake_from(server: &Server, address: Ipv4Addr) -> Self {
         static LAST: AtomicU64 = AtomicU64::new(0);
-        let mut raw = Self::connect(server);
+        let mut raw = Self::connect_from(server, address);
         let sizes = [16_u32 << 20, 100, 0].map(u32::to_le_bytes).concat();
         let identity = [LAST.fetch_add(1, Ordering::Relaxed).to_le_bytes(), [7; 8]].concat();
         let hello = [b"bonsaidb.10", &identity[..], &sizes].concat();
@@ -83,7 +92,12 @@ impl RawClient {
     /// Sends a request, and returns the frame kind of the response.
     async fn call(&mut self, session: u64, operation: &Control) -> u8 {
         self.send(REQUEST, 1, &request(session, operation)).await;
-        self.receive().await.unwrap().0
+        loop {
+            match self.receive().await.unwrap().0 {
+                PING => {}
+                kind => return kind,
+            }
+        }
     }
 }
 
@@ -235,7 +249,7 @@ struct Note {
     text: String,
 }
 
-/// Of 200 responses of 2 MB each, only a few are built before the client reads.
+/// Of 500 responses of 2 MB each, only a few are built before the client reads.
 #[test]
 fn unread_responses_cause_back_pressure() {
     #[tokio::main(flavor = "current_thread")]
@@ -245,7 +259,8 @@ fn unread_responses_cause_back_pressure() {
         let notes = server.create_database::<Note>("notes", true).await.unwrap();
         let text = "x".repeat(2 << 20);
         Note { text }.push_into_async(&notes).await.unwrap();
-        let mut deaf = RawClient::handshake(&server).await;
+        // The anonymous clients of one address share a quota, and wait together.
+        let mut deaf = RawClient::handshake_from(&server, Ipv4Addr::new(192, 0, 2, 1)).await;
         let get = encode(&Request::Get(
             Note::collection_name(),
             DocumentId::from_u64(1),
@@ -255,8 +270,8 @@ fn unread_responses_cause_back_pressure() {
         for id in 1..=500 {
             deaf.send(REQUEST, id, &get).await;
         }
+        sleep(Duration::from_secs(1)).await;
         assert_serving(&server).await;
-        sleep(Duration::from_millis(100)).await;
         let memory = resident_bytes();
         // The responses have 1,000 MiB. The quotas allow 128 MiB of them unsent, and 32 reads with two copies each.
         assert!(memory < 400 << 20, "{memory}");
@@ -265,6 +280,9 @@ fn unread_responses_cause_back_pressure() {
         while answered < 500 {
             let (kind, ..) = deaf.receive().await.unwrap();
             answered += usize::from(kind == RESPONSE);
+            if kind == RESPONSE {
+                deaf.send(PING, 0, &[]).await; // A silent client times out.
+            }
         }
     }
     bonsaidb_testkit::process::isolated(test);
@@ -310,7 +328,6 @@ async fn without_rights_malformed_and_empty_requests_are_refused_like_others() {
 #[tokio::test(start_paused = true)]
 async fn a_stalled_large_request_closes_its_connection() {
     const PART: u8 = 1;
-    const PING: u8 = 8;
     let server = server(only_connect()).await;
     let mut raw = RawClient::handshake(&server).await;
     raw.send(PART, 1, &(1_u32 << 20).to_le_bytes()).await;
