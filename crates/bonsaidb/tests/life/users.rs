@@ -6,7 +6,7 @@ use bonsaidb::local::internal::END_USER_IDS;
 use serde::{Deserialize, Serialize};
 
 use super::calls::{Answer, Call};
-use super::model::{COLOR, EXPIRY, Model, PHONE, PUBLIC_ID, Position, STEPS, Ticket};
+use super::model::{CENTS, COLOR, EXPIRY, Model, PHONE, PUBLIC_ID, Position, STEPS, Ticket};
 
 pub const USERS: [u64; 2] = [END_USER_IDS.start, END_USER_IDS.start + 1];
 /// The limit of each user, for tickets and comments together.
@@ -45,6 +45,8 @@ pub fn reason_to_refuse_user(
         Some("the server cannot check a field")
     } else if is_upsert && caller < PHONE && server >= PHONE {
         Some("the answer has the server's names")
+    } else if is_upsert && caller < CENTS && server >= CENTS {
+        Some("the answer has the server's version")
     } else {
         None
     }
