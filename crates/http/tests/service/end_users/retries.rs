@@ -86,3 +86,27 @@ async fn stored_results_cannot_fill_the_disk() {
     assert_eq!(send(&site, &ada, "a", &request).await.0, 200);
     assert_eq!(send(&site, &ada, "b", &request).await.0, 429);
 }
+
+/// Makes the site a cluster of one node.
+#[cfg(feature = "cluster")]
+async fn replicate(site: &Site) {
+    let address = bonsaidb_testkit::ports::free_address().to_string();
+    site.server.init_cluster(&address).await.unwrap();
+    let database = site.database().await;
+    eventually(async || database.as_blocking().commit_count().is_none()).await;
+}
+
+#[cfg(feature = "cluster")]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_accepts_a_throttled_request_later() {
+    let (site, ada, _) = Site::blog(limits().writes_per_minute(20)).await;
+    replicate(&site).await;
+    let post = json!({"user": ada["id"], "text": ""});
+    let (request, mut key) = (("POST docs/posts", "", post), 0_u32);
+    while send(&site, &ada, &key.to_string(), &request).await.0 != 429 {
+        key += 1;
+        assert!(key < 1_000);
+    }
+    let key = key.to_string();
+    eventually(async || send(&site, &ada, &key, &request).await.0 < 300).await;
+}
