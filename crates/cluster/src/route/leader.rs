@@ -5,6 +5,7 @@
 //! 2. A refusal is a read, and so is the end of a closure transaction without writes. It is returned only when
 //!    a quorum has confirmed that no other node has written meanwhile.
 //! 3. The refusal of a retried write is recorded under its token, so that a delayed earlier attempt is refused as well.
+//!    The exception is a throttled HTTP request, whose client is told to repeat it.
 //! 4. A change of `_admin` is acknowledged when no node can check permissions without it.
 
 use std::sync::Arc;
@@ -192,7 +193,11 @@ async fn commit_write(
         Err(error) if error.is_unavailable() => return Err(error),
         refusal => refusal,
     };
-    if is_retry && !is_read && write.submission(WaitPolicy::Block, None).needs_outcome() {
+    if is_retry
+        && !is_read
+        && write.submission(WaitPolicy::Block, None).needs_outcome()
+        && !write.is_throttled(&refusal)
+    {
         // Committing the refusal also confirms the leadership (invariants 2 and 3).
         let recorded = replica.commit(false, move |access| {
             let writer = &access.engine.writer;
@@ -258,6 +263,15 @@ async fn confirm_leadership(
 }
 
 impl RoutedWrite {
+    /// Whether a rate limit has refused an HTTP request. Its retry has the same token.
+    fn is_throttled(&self, result: &core::Result<Option<Applied>>) -> bool {
+        self.token.is_of_request()
+            && matches!(
+                result,
+                Err(core::Error::QuotaExceeded(core::QuotaExceeded::Rate(_)))
+            )
+    }
+
     /// False for what a server also writes when no client reaches it: by background tasks, and to its sessions.
     fn is_of_client(&self, database: &str) -> bool {
         self.fencing_token.is_none()

@@ -10,7 +10,7 @@
 //!
 //! The token [of a request](WriteToken::of_request) has the checksum 0, and all results in Pot.
 //!
-//! The conflict of a closure transaction is recorded too, as is any refused retry in a cluster: with
+//! The conflict of a closure transaction is recorded too, as is a refused retry in a cluster: with
 //! an inverted checksum and the error in Pot as its outcome.
 //!
 //! 1. The record commits atomically with its transaction.
