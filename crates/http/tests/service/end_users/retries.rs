@@ -110,3 +110,21 @@ async fn a_cluster_accepts_a_throttled_request_later() {
     let key = key.to_string();
     eventually(async || send(&site, &ada, &key, &request).await.0 < 300).await;
 }
+
+#[cfg(feature = "cluster")]
+#[tokio::test(flavor = "multi_thread")]
+async fn the_refusals_of_a_cluster_count_as_stored_results() {
+    let (site, ada, eve) = Site::blog(limits()).await;
+    site.docs(&ada, "POST diaries", json!({"text": "a".repeat(900_000)}))
+        .await
+        .expect(201);
+    replicate(&site).await;
+    let post = json!({"user": eve["id"], "text": ""});
+    let forged = ("POST docs/posts", "", post);
+    assert_eq!(send(&site, &ada, "a", &forged).await.0, 403);
+    let get = json!({"get_or_insert": "diaries", "id": 1, "doc": {"user": ada["id"], "text": ""}});
+    let large = ("POST transaction", "", vec![get; 14].into());
+    assert_eq!(send(&site, &ada, "b", &large).await.0, 200);
+    assert_eq!(send(&site, &ada, "c", &forged).await.0, 429);
+    assert_eq!(send(&site, &ada, "a", &forged).await.0, 403);
+}
