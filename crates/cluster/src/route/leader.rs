@@ -188,7 +188,7 @@ async fn commit_write(
             })
     });
     let is_read = write.write.is_confirmation();
-    let refusal = match committed.await.map_err(retryable) {
+    let mut refusal = match committed.await.map_err(retryable) {
         Ok(Some(applied)) if !is_read => return Ok(Some(applied)),
         Err(error) if error.is_unavailable() => return Err(error),
         refusal => refusal,
@@ -200,13 +200,17 @@ async fn commit_write(
     {
         // Committing the refusal also confirms the leadership (invariants 2 and 3).
         let recorded = replica.commit(false, move |access| {
-            let writer = &access.engine.writer;
-            writer.submit_refusal(
-                refused.submission(access.wait, access.caller),
-                refusal.as_ref().err().cloned(),
-            )
+            let (writer, actor) = (&access.engine.writer, refused.actor.as_ref());
+            let submission = Submission {
+                quota: actor.and_then(|actor| actor.quota.as_ref()),
+                ..refused.submission(access.wait, access.caller)
+            };
+            writer.submit_refusal(submission, refusal.as_ref().err().cloned())
         });
-        return recorded.await.map_err(retryable);
+        refusal = recorded.await.map_err(retryable);
+        if !write.is_throttled(&refusal) {
+            return refusal;
+        }
     }
     confirm_leadership(peers, replica, foreign_writes).await?;
     refusal

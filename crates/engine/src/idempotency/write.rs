@@ -156,18 +156,16 @@ impl<'t> IdempotentWrite<'t> {
     }
 
     /// Records a refusal, so that later attempts fail with `error`, or with [`Error::ConditionFailed`] if it is `None`.
+    /// Returns the size of the outcome.
     pub fn record_refusal(
         &self,
         plan: &mut Plan<'_>,
         error: Option<&bonsaidb_core::Error>,
-    ) -> Result<()> {
+    ) -> Result<usize> {
         let error = error.map(serialization::to_vec).transpose()?;
-        self.put(
-            plan,
-            !self.checksum,
-            error.as_deref().unwrap_or(CONDITION_FAILED),
-        );
-        Ok(())
+        let outcome = error.as_deref().unwrap_or(CONDITION_FAILED);
+        self.put(plan, !self.checksum, outcome);
+        Ok(outcome.len())
     }
 
     fn put(&self, plan: &mut Plan<'_>, checksum: u32, outcome: &[u8]) {

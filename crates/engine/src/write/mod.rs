@@ -213,6 +213,8 @@ impl Writer {
 
     /// Records under its token that a write failed with `error`, or on a key-value condition if that is `None`. A delayed earlier attempt
     /// then fails as well. If another attempt is recorded already, the result is that attempt's.
+    ///
+    /// The record counts toward the limits of an end user. Beyond them, an HTTP request is throttled, and any other stays undecided.
     pub fn submit_refusal(
         &self,
         submission: Submission<'_>,
@@ -220,15 +222,20 @@ impl Writer {
     ) -> Result<Submitted> {
         let token = submission.token.ok_or(Error::InternalCommunication)?;
         let mut idempotent = self.idempotent(token, submission.write);
-        let decided = self
-            .context
-            .store
-            .submit(|plan| match idempotent.find(plan)? {
-                Some(applied) => Ok(Some(applied)),
-                None => idempotent
-                    .record_refusal(plan, error.as_ref())
-                    .map(|()| None),
-            })?;
+        let decided = self.context.store.submit(|plan| {
+            if let Some(applied) = idempotent.find(plan)? {
+                return Ok(Some(applied));
+            }
+            let bytes = idempotent.record_refusal(plan, error.as_ref())?;
+            let admitted = submission.quota.map_or(Ok(()), |quota| {
+                self.outcome_rates.admit_outcome(quota, bytes)
+            });
+            if admitted.is_err() && !token.is_of_request() {
+                let text = "this user has written too much: try again later";
+                return Err(Error::Core(core::Error::unavailable(text)));
+            }
+            admitted.map(|()| None)
+        })?;
         let error = error.map_or(Error::ConditionFailed, Error::Core);
         Ok(submitted(decided.map(|decided| decided?.0.ok_or(error))))
     }
