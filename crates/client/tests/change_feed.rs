@@ -29,11 +29,14 @@ async fn the_change_feed_outlasts_the_request_timeout() {
         .await
         .unwrap();
     let client = start_listener(&server, TestTransport::WebSocket).await;
-    let client = client.with_request_timeout(Duration::from_millis(50));
-    let client = client.build().unwrap();
+    let mut client = client.build().unwrap();
     let notes = client.database::<Note>("notes").await.unwrap();
+    let last_id = notes.last_transaction_id().await.unwrap();
+    // Only the feed has the short timeout, which any other request may exceed.
+    client.set_request_timeout(Duration::from_millis(50));
+    let hasty = client.database::<Note>("notes").await.unwrap();
 
-    let mut changes = notes.changes().await.unwrap();
+    let mut changes = hasty.changes_after(last_id.unwrap_or(0));
     let write = async {
         sleep(Duration::from_millis(300)).await;
         let text = "late".to_owned();
