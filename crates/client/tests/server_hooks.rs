@@ -12,6 +12,7 @@ use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_server::api::{Handler, HandlerError, HandlerResult, HandlerSession};
 use bonsaidb_server::{Server, ServerConfiguration};
 use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
 #[derive(Debug, Serialize, Deserialize, Api)]
@@ -27,6 +28,10 @@ struct Sleep {
 #[derive(Debug, Serialize, Deserialize, Api)]
 #[api(name = "news", response = u32)]
 struct News;
+
+/// Only the test of the shutdown sleeps for this long.
+const SHORT_SLEEP_MS: u64 = 200;
+static SHORT_SLEEP_BEGUN: Notify = Notify::const_new();
 
 struct TestHandler;
 
@@ -44,6 +49,9 @@ impl Handler<Sum> for TestHandler {
 #[async_trait]
 impl Handler<Sleep> for TestHandler {
     async fn handle(_: HandlerSession<'_>, request: Sleep) -> HandlerResult<Sleep> {
+        if request.milliseconds == SHORT_SLEEP_MS {
+            SHORT_SLEEP_BEGUN.notify_one();
+        }
         sleep(Duration::from_millis(request.milliseconds)).await;
         Ok(())
     }
@@ -137,10 +145,11 @@ async fn a_graceful_shutdown_completes_requests_in_flight() {
         let client = start_listener(&server, transport).await.build().unwrap();
         client.list_databases().await.unwrap();
         let caller = client.clone();
-        let milliseconds = 200;
+        let milliseconds = SHORT_SLEEP_MS;
         let caller =
             tokio::spawn(async move { caller.send_api_request(&Sleep { milliseconds }).await });
-        sleep(Duration::from_millis(50)).await;
+        let begun = timeout(Duration::from_secs(60), SHORT_SLEEP_BEGUN.notified());
+        begun.await.unwrap();
         let started = Instant::now();
         server
             .shutdown(Some(Duration::from_secs(60)))
