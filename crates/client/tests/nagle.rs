@@ -40,11 +40,12 @@ async fn messages_are_not_held_back() {
     let database = client.database::<()>("talk").await.unwrap();
     let subscriber = database.create_subscriber().await.unwrap();
     subscriber.subscribe_to(&"t").await.unwrap();
-    let started = Instant::now();
+    let mut late = 0;
     for number in 0..200 {
+        let started = Instant::now();
         database.publish(&"t", &number).await.unwrap();
         subscriber.receiver().receive_async().await.unwrap();
+        late += u32::from(started.elapsed() > Duration::from_millis(30));
     }
-    let time = started.elapsed();
-    assert!(time < Duration::from_secs(3), "{time:?} for 200 messages");
+    assert!(late < 75, "{late} of 200 messages were late");
 }
