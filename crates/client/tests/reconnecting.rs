@@ -517,8 +517,13 @@ async fn a_waiting_live_query_outlasts_the_request_timeout_and_a_restart() {
             .await
             .unwrap();
         drop(server);
-        tokio::time::sleep(Duration::from_secs(2)).await;
-        let local = net.start().await.database::<Note>("notes").await.unwrap();
+        // The start is a part of the outage, which has to be shorter than the request timeout.
+        let outage = tokio::time::sleep(Duration::from_secs(2));
+        let server = net.start().await;
+        let hidden = net.transport.server.lock().unwrap().take();
+        outage.await;
+        *net.transport.server.lock().unwrap() = hidden;
+        let local = server.database::<Note>("notes").await.unwrap();
         Note {
             text: String::new(),
         }
