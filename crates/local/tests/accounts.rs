@@ -1,6 +1,8 @@
 //! Tests of accounts: the first administrator, and logins concurrent with account changes.
 #![cfg(feature = "password-hashing")]
 
+use std::time::{Duration, Instant};
+
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
 use bonsaidb_core::connection::{IdentityReference, StorageConnection};
@@ -25,19 +27,25 @@ fn a_pending_login_fails_after_a_password_change() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder);
     storage.create_user("ada").unwrap();
-    storage.set_user_password("ada", "former".into()).unwrap();
-    for _ in 0..5 {
-        let wrong = storage.authenticate_with_password("ada", "wrong".into());
-        assert!(matches!(wrong, Err(Error::InvalidCredentials)));
-    }
-    std::thread::scope(|scope| {
-        // The sixth attempt is throttled.
-        let login = scope.spawn(|| storage.authenticate_with_password("ada", "former".into()));
-        std::thread::sleep(std::time::Duration::from_millis(50));
-        storage.set_user_password("ada", "new".into()).unwrap();
-        let login = login.join().unwrap();
-        assert!(matches!(login, Err(Error::InvalidCredentials)));
+    let refusal = (0..10).find_map(|_| {
+        storage.set_user_password("ada", "former".into()).unwrap();
+        let begun = Instant::now();
+        for _ in 0..5 {
+            let wrong = storage.authenticate_with_password("ada", "wrong".into());
+            assert!(matches!(wrong, Err(Error::InvalidCredentials)));
+        }
+        std::thread::scope(|scope| {
+            // The sixth attempt is throttled for 250 ms. It may succeed only if the change takes longer.
+            let login = scope.spawn(|| storage.authenticate_with_password("ada", "former".into()));
+            std::thread::sleep(Duration::from_millis(50));
+            storage.set_user_password("ada", "new".into()).unwrap();
+            let is_late = begun.elapsed() >= Duration::from_millis(250);
+            let refusal = login.join().unwrap().err();
+            assert!(refusal.is_some() || is_late);
+            refusal
+        })
     });
+    assert!(matches!(refusal, Some(Error::InvalidCredentials)));
     let new = storage.authenticate_with_password("ada", "new".into());
     assert!(new.is_ok());
 }
@@ -191,8 +199,6 @@ fn an_assumed_identity_ends_with_the_right_to_assume_it() {
 #[cfg(feature = "token-authentication")]
 #[test]
 fn a_subscription_ends_with_its_token() {
-    use std::time::Duration;
-
     use bonsaidb_core::admin::AuthenticationToken;
     use bonsaidb_core::pubsub::{PubSub, Subscriber};
 
@@ -203,22 +209,30 @@ fn a_subscription_ends_with_its_token() {
         .unwrap();
     let chat = storage.create_database::<()>("chat", false).unwrap();
     let ada = IdentityReference::user("ada").unwrap();
-    let token =
-        AuthenticationToken::create_expiring(&ada, Some(Duration::from_secs(2)), &storage.admin())
-            .unwrap();
-    let session = storage
-        .authenticate_with_token(token.header.id, &token.contents.token)
-        .unwrap();
-    let subscriber = session
-        .database::<()>("chat")
-        .unwrap()
-        .create_subscriber()
-        .unwrap();
-    subscriber.subscribe_to(&"news").unwrap();
-    for round in 0.. {
+    let mut lifetime = Duration::from_secs(2);
+    let (session, subscriber) = loop {
+        let begun = Instant::now();
+        let token =
+            AuthenticationToken::create_expiring(&ada, Some(lifetime), &storage.admin()).unwrap();
+        let login = storage.authenticate_with_token(token.header.id, &token.contents.token);
+        let listening = login.and_then(|session| {
+            let subscriber = session.database::<()>("chat")?.create_subscriber()?;
+            subscriber.subscribe_to(&"news")?;
+            Ok((session, subscriber))
+        });
+        chat.publish(&"news", &0).unwrap();
+        let has_received = listening
+            .as_ref()
+            .is_ok_and(|(_, subscriber)| subscriber.receiver().try_receive().is_ok());
+        if begun.elapsed() < lifetime {
+            assert!(has_received, "{:?}", listening.err());
+            break listening.unwrap();
+        }
+        lifetime *= 2; // It may have expired before its first message.
+    };
+    for round in 1.. {
         chat.publish(&"news", &round).unwrap();
         if subscriber.receiver().try_receive().is_err() {
-            assert!(round > 0);
             break;
         }
         assert!(round < 300, "the subscription has outlived its token");

@@ -245,14 +245,19 @@ async fn a_token_ends_when_it_expires_or_gets_another_secret() {
             .unwrap()
             .to_owned()
     };
-    let (lasting, expiring) = (
-        create(json!({"user": "ada"})).await,
-        create(json!({"user": "ada", "expires_in": 2})).await,
-    );
-    assert_eq!(
-        (status(&lasting).await, status(&expiring).await),
-        (200, 200)
-    );
+    let lasting = create(json!({"user": "ada"})).await;
+    assert_eq!(status(&lasting).await, 200);
+    let mut seconds = 2_u64;
+    let expiring = loop {
+        let begun = std::time::Instant::now();
+        let token = create(json!({"user": "ada", "expires_in": seconds})).await;
+        let first = status(&token).await;
+        if begun.elapsed().as_secs() < seconds {
+            assert_eq!(first, 200);
+            break token;
+        }
+        seconds *= 2; // It may have expired before its first use.
+    };
 
     let (id, secret) = AuthenticationToken::from_text(&lasting).unwrap();
     let admin = AsyncStorageConnection::admin(&*fixture.server).await;
@@ -275,7 +280,7 @@ async fn a_token_ends_when_it_expires_or_gets_another_secret() {
         (401, 200)
     );
 
-    tokio::time::sleep(Duration::from_secs(3)).await;
+    tokio::time::sleep(Duration::from_secs(seconds + 1)).await;
     assert_eq!(status(&expiring).await, 401);
 }
 
