@@ -1,6 +1,5 @@
 //! Tests of a client with several cluster nodes: consistent responses from all nodes, and failover between them.
 
-use std::net::TcpListener;
 use std::time::Duration;
 
 use bonsaidb::client::url::Url;
@@ -85,11 +84,7 @@ impl TestNode {
 
     /// Starts a server, and neither creates nor joins a cluster.
     pub async fn alone(folder: TempDir, configure: Configure) -> Self {
-        let address = TcpListener::bind("127.0.0.1:0")
-            .unwrap()
-            .local_addr()
-            .unwrap()
-            .to_string();
+        let address = free_address().to_string();
         let mut machine = Self {
             server: None,
             address,

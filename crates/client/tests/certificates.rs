@@ -1,7 +1,5 @@
 //! Tests of the client's verification of TLS server certificates.
 
-use std::net::Ipv4Addr;
-
 use crate::remote::{TestTransport, permissive_configuration, start_listener};
 use bonsaidb_client::fabruic::KeyPair;
 use bonsaidb_client::url::Url;
@@ -9,6 +7,7 @@ use bonsaidb_client::{AsyncClient, Error};
 use bonsaidb_core as core;
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_server::Server;
+use bonsaidb_testkit::ports::free_address;
 use bonsaidb_testkit::process;
 use data_encoding::BASE64;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -148,9 +147,7 @@ async fn connection_errors_name_the_address() {
         assert!(matches!(error, Error::InvalidUrl(_)));
         assert!(error.to_string().contains(part), "{error}");
     }
-    let unused = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    let address = unused.local_addr().unwrap();
-    drop(unused);
+    let address = free_address();
     let client = AsyncClient::new(Url::parse(&format!("ws://{address}")).unwrap()).unwrap();
     let refused = client.list_databases().await.unwrap_err();
     assert!(refused.to_string().contains("refused"), "{refused}");
@@ -176,9 +173,7 @@ async fn system_roots_are_trusted_without_a_pinned_certificate() {
     let certificate = BASE64.encode(chain.end_entity_certificate().as_ref());
     let pem = format!("-----BEGIN CERTIFICATE-----\n{certificate}\n-----END CERTIFICATE-----\n");
     std::fs::write(&authorities, pem).unwrap();
-    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = port.local_addr().unwrap();
-    drop(port);
+    let address = free_address();
     let listening = server.clone();
     tokio::spawn(async move { listening.listen_on(address).await.unwrap() });
     let secure = server.clone();

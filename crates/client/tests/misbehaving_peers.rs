@@ -10,21 +10,17 @@ use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_local::argon2::ParamsBuilder;
 use bonsaidb_local::config::ArgonParams;
 use bonsaidb_server::Server;
+use bonsaidb_testkit::ports::free_address;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::timeout;
 
 use crate::remote::{TestTransport, permissive_configuration, start_listener};
 
-fn free_port() -> SocketAddr {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    listener.local_addr().unwrap()
-}
-
 /// Listens with and without encryption, and by QUIC.
 async fn listen_on_all_transports(server: &Server) -> [SocketAddr; 3] {
     server.install_self_signed_certificate(true).await.unwrap();
-    let [plain, secure, quic] = [free_port(), free_port(), free_port()];
+    let [plain, secure, quic] = [free_address(), free_address(), free_address()];
     for (address, with_tls) in [(plain, false), (secure, true)] {
         let server = server.clone();
         tokio::spawn(async move { server.listen_for_websockets_on(address, with_tls).await });
@@ -166,7 +162,7 @@ async fn the_client_falls_back_to_the_next_address() {
         .await
         .unwrap();
     let [plain, ..] = listen_on_all_transports(&server).await;
-    let refusing = Url::parse(&format!("ws://{}", free_port())).unwrap();
+    let refusing = Url::parse(&format!("ws://{}", free_address())).unwrap();
     // This listener accepts connections, and never responds.
     let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let mute = Url::parse(&format!("ws://{}", silent.local_addr().unwrap())).unwrap();

@@ -335,9 +335,7 @@ async fn a_transaction_applies_once_across_a_server_restart() {
 #[test]
 fn a_client_detects_the_restart_of_a_killed_server_at_once() {
     let folder = tempfile::tempdir().unwrap();
-    let port = std::net::UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    let address = port.local_addr().unwrap();
-    drop(port);
+    let address = bonsaidb_testkit::ports::free_address();
     let start = || {
         let runtime = tokio::runtime::Runtime::new().unwrap();
         let chain = runtime.block_on(async {

@@ -62,11 +62,7 @@ async fn custom_commands_work_locally_and_remotely() {
 
     let server = CustomServer::open(configuration).await.unwrap();
     server.install_self_signed_certificate(false).await.unwrap();
-    let port = std::net::UdpSocket::bind("[::]:0")
-        .unwrap()
-        .local_addr()
-        .unwrap()
-        .port();
+    let port = bonsaidb_testkit::ports::free_address().port();
     let listening = server.clone();
     let listening = tokio::spawn(async move { listening.listen_on(port).await });
     let certificate = server.pinned_certificate_path();

@@ -5,7 +5,6 @@ mod cluster;
 mod custom_commands;
 
 use std::io::Write;
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
@@ -222,9 +221,7 @@ async fn custom_apis_are_called() {
         .unwrap();
     let server = Server::open(configuration).await.unwrap();
     server.enable_json_api();
-    let port = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = port.local_addr().unwrap();
-    drop(port);
+    let address = bonsaidb_testkit::ports::free_address();
     let listening = server.clone();
     let listening =
         tokio::spawn(async move { listening.listen_for_websockets_on(address, false).await });
