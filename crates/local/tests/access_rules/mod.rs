@@ -6,6 +6,8 @@ mod ids;
 mod operators;
 mod reads;
 mod recreated;
+#[cfg(feature = "shards")]
+mod shards;
 mod sharing;
 mod unreadable;
 mod upserts;
