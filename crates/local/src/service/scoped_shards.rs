@@ -1,13 +1,15 @@
 //! The sharding layer under access rules. A user's memberships may be on any shard, so it gathers them for each request.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use bonsaidb_core::Result;
 use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::internal::request::page::{AsyncPages, Page, Selection};
+use bonsaidb_core::internal::request::query::Projection;
 use bonsaidb_core::internal::request::{AsyncService, Effect, Request, Response};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::rules::Actor;
 use bonsaidb_shard::Sharded;
 
@@ -60,17 +62,17 @@ impl ScopedShards<'_> {
         })
     }
 
-    /// Runs a read with the memberships that the user has both before and after it.
+    /// Runs a read with the memberships that the user has both before and after it. Also returns the actor with them.
     async fn read<T, F: Future<Output = Result<T>>>(
         &self,
         read: impl Fn(LocalService) -> F,
-    ) -> Result<T> {
+    ) -> Result<(T, Actor)> {
         let mut before = self.resolve().await?;
         for _ in 0..Actor::READ_ATTEMPTS_MAX {
             let result = read(self.service(before.clone())).await;
             let after = self.resolve().await?;
             if after.memberships == before.memberships {
-                return result;
+                return result.map(|output| (output, after));
             }
             before = after;
         }
@@ -89,13 +91,69 @@ impl AsyncService for ScopedShards<'_> {
         let request = &request;
         self.read(|service| async move { Sharded(&service).call(request.clone()).await })
             .await
+            .map(|(response, _)| response)
     }
 
     async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
         let selection = &selection;
-        self.read(
-            |service| async move { Sharded(&service).scan(selection.clone(), page_bytes).await },
-        )
-        .await
+        let (pages, actor) =
+            self.read(|service| async move {
+                Sharded(&service).scan(selection.clone(), page_bytes).await
+            })
+            .await?;
+        if let Selection::Find {
+            projection: Projection::Including(..),
+            ..
+        } = selection
+        {
+            return Ok(Box::new(CheckedPages {
+                pages: Some(pages),
+                service: self.0.clone(),
+                actor,
+            }));
+        }
+        Ok(pages)
     }
+}
+
+/// The pages of a query with `include`. Their targets are newer than its snapshot, so each page checks the memberships again.
+struct CheckedPages {
+    /// `None` after an error, or if the future of a page was dropped.
+    pages: Option<Box<dyn AsyncPages>>,
+    service: LocalService,
+    /// The actor with the memberships under which the pages are read.
+    actor: Actor,
+}
+
+#[async_trait]
+impl AsyncPages for CheckedPages {
+    async fn next_page(&mut self) -> Result<Option<Page>> {
+        let mut pages = self
+            .pages
+            .take()
+            .ok_or(bonsaidb_engine::Error::InternalCommunication)?;
+        let page = pages.next_page().await?;
+        if page.is_some() {
+            let shards = ScopedShards(&self.service, self.actor.clone());
+            let current = shards.resolve().await?;
+            if !roles(&self.actor).is_subset(&roles(&current)) {
+                return Err(Error::limit_exceeded(
+                    "the user has lost a membership during this read: try again",
+                ));
+            }
+        }
+        self.pages = Some(pages);
+        Ok(page)
+    }
+}
+
+/// Returns the collection, the scope and the role of each membership.
+fn roles(actor: &Actor) -> BTreeSet<(&CollectionName, &[u8], &[u8])> {
+    let mut roles = BTreeSet::new();
+    for (name, memberships) in actor.memberships.as_deref().into_iter().flatten() {
+        for one in memberships {
+            roles.insert((name, &one.scope[..], &one.role[..]));
+        }
+    }
+    roles
 }
