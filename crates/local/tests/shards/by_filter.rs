@@ -108,6 +108,13 @@ fn a_natural_id_names_a_shard_unless_an_older_document_contradicts_it() {
     let storage = Storage::open(configuration().with_schema::<Seat>().unwrap()).unwrap();
     let db = storage.database::<Seat>("seats").unwrap();
     Seat { number }.push_into(&db).unwrap();
+    // The shard of the older document has other sort keys, so the merge had a wrong order.
+    refused(
+        Seat::find(&db).order_by(|s| s.number.desc()).headers(),
+        "sort by the id",
+    );
+    let by_id = Seat::find(&db).order_by(|s| s.id().desc()).headers();
+    assert_eq!(by_id.unwrap().len(), 2);
     let delete = |number: u64| Seat::find(&db).filter(|s| s.number.eq(number)).delete();
     assert_eq!(delete(number).unwrap(), 1);
     refused(delete(misplaced), "non_atomic");
