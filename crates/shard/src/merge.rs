@@ -5,7 +5,6 @@ use std::mem;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use bonsaidb_core::Result;
 use bonsaidb_core::connection::Sort;
 use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::internal::request::PAGE_BYTES;
@@ -14,6 +13,7 @@ use bonsaidb_core::internal::request::page::{Selection, Token};
 use bonsaidb_core::internal::request::query::Query;
 use bonsaidb_core::internal::request::query::{HitDetails, SearchResults};
 use bonsaidb_core::schema::view::map::Serialized;
+use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::limits::PageCapacity;
 
 use crate::{Shards, search};
@@ -36,6 +36,8 @@ pub(crate) struct Merge {
     snapshots: Vec<u128>,
     /// The binding of the first shard, which is that of all.
     binding: Option<Binding>,
+    /// Whether the order names the `#[natural_id]` field. A shard where it differs from an id has other sort keys and another binding.
+    sorts_by_natural_id: bool,
 }
 
 struct Input {
@@ -112,6 +114,7 @@ impl Merge {
             page_bytes,
             snapshots: Vec::new(),
             binding: None,
+            sorts_by_natural_id: sorts_by_natural_id(shards, &selection),
         })
     }
 
@@ -126,7 +129,16 @@ impl Merge {
                 if self.snapshots.len() == index {
                     self.snapshots.push(page.snapshot.part(0));
                 }
-                self.binding.get_or_insert(page.binding);
+                let binding = *self.binding.get_or_insert(page.binding);
+                if self.sorts_by_natural_id
+                    && ![binding, Binding::default()].contains(&page.binding)
+                {
+                    return Err(Error::unsupported(
+                        "the shards cannot merge an order by the `#[natural_id]` field, because \
+                         it differs from the id in an older document: sort by the id, or store \
+                         each such document under its natural id and restart the program",
+                    ));
+                }
                 input.has_more = page.has_more;
                 input.rows = match &mut self.skipped {
                     Some(skipped) => found_rows_of(page, skipped, &mut self.search),
@@ -220,6 +232,16 @@ impl Row {
         };
         key.len() + id.len() + size_of::<Revision>() + rest
     }
+}
+
+fn sorts_by_natural_id(shards: &dyn Shards, selection: &Selection) -> bool {
+    let Selection::Find { query, .. } = selection else {
+        return false;
+    };
+    query.order.iter().any(|key| {
+        let evaluator = shards.schematic().evaluator(&query.collection);
+        evaluator.is_ok_and(|one| one.natural_id().as_ref() == Some(&key.path))
+    })
 }
 
 /// Returns the query for all rows of one shard that the merge may need.
