@@ -88,3 +88,41 @@ async fn the_result_of_a_retry_has_the_stored_defaults() {
     let first = fixture.ok(post.clone()).await;
     assert_eq!(fixture.ok(post).await, first);
 }
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "vouchers")]
+struct Voucher {
+    #[natural_id]
+    #[serde(default = "next_code")]
+    code: u64,
+}
+
+/// The retry generated an id of another shard, which did not know the key.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_retry_with_a_generated_natural_id_reaches_the_same_shard() {
+    let folder = tempfile::tempdir().unwrap();
+    let configuration = StorageConfiguration::new(folder.path()).with_schema::<Voucher>();
+    let storage = AsyncStorage::open(configuration.unwrap()).await.unwrap();
+    storage
+        .create_sharded_database_with_schema("work", Voucher::schema_name(), 3, false)
+        .await
+        .unwrap();
+    let fixture = Fixture { storage, folder };
+    let add = |doc: Value| request(Method::Post, "vouchers", "").with_body(doc.to_string());
+    let changes = json!([
+        {"insert": "vouchers", "doc": {}},
+        {"upsert": "vouchers", "doc": {}},
+    ]);
+    let transaction =
+        Request::new(Method::Post, ["db", "work", "transaction"]).with_body(changes.to_string());
+    for post in [add(json!({})), add(json!({"code": 1_000_000})), transaction] {
+        let post = post.with_header("idempotency-key", "key");
+        let first = fixture.ok(post.clone()).await;
+        for _ in 0..10 {
+            assert_eq!(fixture.ok(post.clone()).await, first);
+        }
+    }
+    let large =
+        add(json!({"padding": "x".repeat(1_500_000)})).with_header("idempotency-key", "key");
+    fixture.fails(large, 400, "send the natural id").await;
+}
