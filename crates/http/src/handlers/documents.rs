@@ -44,7 +44,9 @@ pub async fn add(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
         idempotency::refuse(context.request)?;
         return import::call(&database, &collection, context.request).await;
     }
-    let document = collection.read(&context.request.body)?;
+    let request = context.request;
+    let document =
+        idempotency::read_document(request, &database, &collection, &request.body).await?;
     let insert = Operation::insert(collection.name.clone(), document.id, document.contents);
     apply(
         &context,

@@ -233,8 +233,14 @@ async fn operation(
             Modification::new(target, mutation),
         ));
     }
-    let document = doc.map(|doc| collection.read(doc.as_str().as_bytes()));
-    let document = document.transpose()?.ok_or_else(|| needed("doc"));
+    let document = match doc {
+        Some(doc) if id.is_some() => Ok(collection.read(doc.as_str().as_bytes())?),
+        Some(doc) => {
+            let bytes = doc.as_str().as_bytes();
+            Ok(idempotency::read_document(request, database, &collection, bytes).await?)
+        }
+        None => Err(needed("doc")),
+    };
     if let Ok(document) = &document {
         ignored.clone_from(&document.ignored);
     }
