@@ -331,6 +331,21 @@ async fn a_transaction_applies_once_across_a_server_restart() {
     assert_eq!(Note::all_async(&db).await.unwrap().len() as u64, done);
 }
 
+/// A refused connection would tell the program that nothing was sent.
+#[tokio::test]
+async fn a_lost_write_has_an_unknown_outcome_if_the_server_stays_down() {
+    let (net, mut client) = FlakyNetwork::new().await;
+    client.list_databases().await.unwrap();
+    client.set_request_timeout(Duration::from_secs(4));
+    let db = client.database::<Note>("notes").await.unwrap();
+    let _unreachable = net.transport.server.lock().unwrap().take();
+    net.cut_after(0);
+    let lost = db.increment_key_by("count", 1_u64).await.unwrap_err();
+    assert!(lost.to_string().contains("is not known"), "{lost}");
+    let unsent = db.increment_key_by("count", 1_u64).await.unwrap_err();
+    assert!(unsent.to_string().contains("is down"), "{unsent}");
+}
+
 /// A killed server sends no close frame. Without a reset from its successor, the client would wait for half a minute.
 #[test]
 fn a_client_detects_the_restart_of_a_killed_server_at_once() {
