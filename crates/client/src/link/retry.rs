@@ -167,6 +167,9 @@ impl Retry<'_> {
             {
                 return Err(if is_outage {
                     core::Error::unavailable(format!("no server can be reached: {error}")).into()
+                } else if self.write.is_some() && self.first_server.is_some() {
+                    // An earlier attempt may have been written.
+                    disconnected()
                 } else {
                     error
                 });
