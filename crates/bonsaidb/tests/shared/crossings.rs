@@ -3,10 +3,12 @@
 use std::time::{Duration, SystemTime};
 
 use bonsaidb::access::{self, Audience};
+use bonsaidb::core::admin::PermissionGroup;
 use bonsaidb::core::connection::IdentityReference;
 use bonsaidb::core::document::KeyId;
 use bonsaidb::core::find::Find;
 use bonsaidb::core::keyvalue::KeyValue;
+use bonsaidb::core::permissions::Statement;
 use bonsaidb::core::pubsub::{PubSub, Subscriber};
 use bonsaidb::files::{BonsaiFiles, FileConfig, FilesSchema};
 use bonsaidb::local::RestoreOptions;
@@ -118,6 +120,41 @@ fn access_rules_hold_with_each_owner() -> Result {
     }
     storage.delete_user(ada)?;
     assert!(Note::find(&as_ada).count().is_err());
+    Ok(())
+}
+
+#[test]
+fn the_stream_of_an_operator_ends_with_the_demotion() -> Result {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "notes")]
+    #[access(scope = user, read = owner, write = owner)]
+    struct Note {
+        user: u64,
+        text: String,
+    }
+
+    let folder = tempdir()?;
+    let permissions = access::statements(&Note::schematic()?, "default", Audience::Users);
+    let [owner, guest, _other] =
+        three::<Note>(&shared(&folder).authenticated_permissions(permissions));
+    for _ in 0..30 {
+        let text = "a".repeat(100_000);
+        Note { user: 999, text }.push_into(&owner)?;
+    }
+    let storage = guest.storage();
+    let everything = Statement::for_any().allowing_all();
+    let group = PermissionGroup::named("support").with_group_ids([everything]);
+    let group = group.push_into(&storage.admin())?.header.id;
+    let sam = storage.create_user("sam")?;
+    storage.add_permission_group_to_user(sam, group)?;
+    let as_sam = storage
+        .assume_identity(IdentityReference::user(sam)?)?
+        .database::<Note>("default")?;
+    let mut stream = Note::find(&as_sam).stream()?;
+    stream.next().unwrap()?;
+    storage.remove_permission_group_from_user(sam, group)?;
+    let rest = stream.collect::<std::result::Result<Vec<_>, _>>();
+    fails_with("Bypass", rest.as_ref().map(Vec::len));
     Ok(())
 }
 
