@@ -7,6 +7,7 @@
 
 #[cfg(feature = "access")]
 use {
+    crate::DatabaseNonBlocking,
     bonsaidb_core::access::{AccessAction, is_operator},
     bonsaidb_core::connection::{HasSession, Session},
     bonsaidb_core::permissions::bonsai::database_resource_name,
@@ -48,13 +49,13 @@ impl Database {
     /// Returns the handle for one request, if that bypasses the rules.
     #[inline]
     pub(crate) fn as_operator(&self) -> Option<Self> {
-        let is_undecided = self.state.schematic.is_governed() && self.storage.actor.is_none();
+        let is_undecided = self.schematic().is_governed() && self.storage.actor.is_none();
         let session = is_undecided.then(|| self.session())??;
-        is_operator(session, &self.state.name).then(|| Self {
+        is_operator(session, self.name()).then(|| Self {
             state: self.state.clone(),
             storage: self
                 .storage
-                .for_actor(Actor::of(session, &self.state.name).into_operator()),
+                .for_actor(Actor::of(session, self.name()).into_operator()),
             routing: self.routing.clone(),
             caller: self.caller.clone(),
         })
@@ -65,7 +66,7 @@ impl Database {
     pub(super) fn check_bypass(&self, session: Option<&Session>) -> bonsaidb_core::Result<()> {
         match (session, &self.storage.actor) {
             (Some(session), Some(actor)) if actor.is_operator => {
-                let database = crate::shards::name::base_name(&self.state.name);
+                let database = crate::shards::name::base_name(self.name());
                 session.check_permission(database_resource_name(database), &AccessAction::Bypass)
             }
             _ => Ok(()),

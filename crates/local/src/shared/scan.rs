@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::internal::request::page::{Page, Pages, Selection};
 use bonsaidb_core::internal::request::{Request, Response};
 use bonsaidb_core::{Error, Result};
@@ -39,6 +38,8 @@ impl Scan {
         handle: &Database,
         selection: Selection,
     ) -> Result<Self> {
+        // Each page of an operator needs the bypass of the access rules.
+        let operator = handle.as_operator();
         let (response, peer) = remote.begin(handle, Request::Select(selection.clone()))?;
         let mut scan = Self {
             remote: Arc::clone(remote),
@@ -46,7 +47,7 @@ impl Scan {
             first: None,
             peer: None,
             returned: Default::default(),
-            handle: handle.clone(),
+            handle: operator.unwrap_or_else(|| handle.clone()),
         };
         scan.first = Some(scan.received(response, peer)?);
         Ok(scan)
@@ -80,9 +81,7 @@ impl Scan {
         };
         self.remote.link.check_open()?;
         // The owner has the session as it was at the beginning.
-        self.selection
-            .needs()
-            .check(self.handle.session(), &self.remote.id.name)?;
+        self.handle.check(self.selection.needs())?;
         match peer.call(&Call::new(Operation::NextPage, None)) {
             Ok(body) => Ok(Next::Page(Box::new(self.received(decode(&body)?, peer)?))),
             Err(Failure::Lost { .. }) => Ok(Next::OwnerLost),
