@@ -42,6 +42,8 @@ impl Database {
     ///
     /// The transaction fails if the token's slot has had a greater number, or the token was used for other operations. Outside of a
     /// cluster, a failed transaction is not recorded, so its retry may succeed.
+    ///
+    /// Do not use the handle for `transact`. The token records the conflict of a closure, so its later attempts fail too.
     #[must_use]
     pub fn with_token(&self, token: WriteToken) -> Self {
         self.clone().with_context(RequestContext {
