@@ -74,6 +74,14 @@ impl<'a> Plan<'a> {
         self.empty_range = EmptyRange::default();
     }
 
+    /// Runs `read` on the rows as they were before this plan. Its guards stay, and it must not write.
+    pub fn before_writes<T>(&mut self, read: impl FnOnce(&mut Self) -> T) -> T {
+        let writes = std::mem::take(&mut self.draft.writes);
+        let output = read(self);
+        self.draft.writes = writes;
+        output
+    }
+
     fn catalog(&self) -> &Catalog {
         match &self.draft.catalog {
             Some(change) => &change.after,

@@ -142,7 +142,10 @@ impl Hook for Checks<'_> {
         planner: &mut TransactionPlanner<'_>,
         plan: &mut Plan<'_>,
     ) -> Result<()> {
-        mem::take(&mut self.follow_ups)
+        let operations = mem::take(&mut self.follow_ups);
+        // The children that this transaction has added, or whose parent it has deleted, are no orphans.
+        plan.before_writes(|plan| self.check_ids(plan, &operations))?;
+        operations
             .iter()
             .try_for_each(|operation| planner.plan_follow_up(plan, operation))
     }
