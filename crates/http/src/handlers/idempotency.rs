@@ -12,11 +12,6 @@ use crate::lookup::Collection;
 
 const KEY: &str = "idempotency-key";
 
-/// The most JSON that a request is expected to parse again for its generated ids.
-const REPARSED_BYTES_MAX: usize = 4 << 20;
-/// With so many random ids for each shard, the chance to miss one shard is below 1e-13.
-const ATTEMPTS_PER_SHARD: usize = 32;
-
 /// Returns the handle for the transaction of a request.
 pub fn handle(context: &RequestContext<'_>, database: &AsyncDatabase) -> AsyncDatabase {
     for_parts(context, database, &[&context.request.body])
@@ -53,7 +48,7 @@ pub fn for_parts(
 
 /// Parses a document that will be stored under its natural id, if it has one.
 ///
-/// Only one shard records the token. So if a default generates the id, this parses again until the id is in the shard of the key.
+/// Only one shard records the token. So with shards, a request with a key fails if a default generates the id.
 pub async fn read_document(
     request: &Request,
     database: &AsyncDatabase,
@@ -61,27 +56,17 @@ pub async fn read_document(
     json: &[u8],
 ) -> Result<FromJson> {
     let first = collection.read(json)?;
-    let (Some(key), true) = (request.header(KEY), first.id.is_some()) else {
-        return Ok(first);
-    };
-    let shards = database.count_shards().await?;
-    if shards == 1 || collection.read(json)?.id == first.id {
-        return Ok(first);
+    if request.header(KEY).is_some()
+        && first.id.is_some()
+        && database.count_shards().await? > 1
+        && collection.read(json)?.id != first.id
+    {
+        return Err(Problem::invalid(
+            "a retry of this request could generate an id of another shard, and write again: send \
+             the natural id, or omit `Idempotency-Key`",
+        ));
     }
-    let hash = fingerprint(key.as_bytes()).to_be_bytes();
-    let shard = DocumentId::try_from(&hash[..])?.shard(shards);
-    if request.body.len() <= REPARSED_BYTES_MAX / usize::from(shards) {
-        for _ in 0..ATTEMPTS_PER_SHARD * usize::from(shards) {
-            let next = collection.read(json)?;
-            if next.id.as_ref().is_some_and(|id| id.shard(shards) == shard) {
-                return Ok(next);
-            }
-        }
-    }
-    Err(Problem::invalid(
-        "a retry of this request could generate an id of another shard, and write again: send \
-         the natural id, or omit `Idempotency-Key`",
-    ))
+    Ok(first)
 }
 
 /// Replaces a failed precondition by a header that no document has, if an earlier attempt may have caused it. The transaction then

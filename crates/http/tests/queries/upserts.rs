@@ -99,7 +99,7 @@ struct Voucher {
 
 /// The retry generated an id of another shard, which did not know the key.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_retry_with_a_generated_natural_id_reaches_the_same_shard() {
+async fn with_shards_an_idempotent_request_cannot_generate_a_natural_id() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = StorageConfiguration::new(folder.path()).with_schema::<Voucher>();
     let storage = AsyncStorage::open(configuration.unwrap()).await.unwrap();
@@ -115,14 +115,12 @@ async fn a_retry_with_a_generated_natural_id_reaches_the_same_shard() {
     ]);
     let transaction =
         Request::new(Method::Post, ["db", "work", "transaction"]).with_body(changes.to_string());
-    for post in [add(json!({})), add(json!({"code": 1_000_000})), transaction] {
+    for post in [add(json!({})), transaction] {
         let post = post.with_header("idempotency-key", "key");
-        let first = fixture.ok(post.clone()).await;
-        for _ in 0..10 {
-            assert_eq!(fixture.ok(post.clone()).await, first);
-        }
+        fixture.fails(post, 400, "send the natural id").await;
     }
-    let large =
-        add(json!({"padding": "x".repeat(1_500_000)})).with_header("idempotency-key", "key");
-    fixture.fails(large, 400, "send the natural id").await;
+    fixture.ok(add(json!({}))).await;
+    let post = add(json!({"code": 1_000_000})).with_header("idempotency-key", "key");
+    let first = fixture.ok(post.clone()).await;
+    assert_eq!(fixture.ok(post).await, first);
 }
