@@ -144,6 +144,35 @@ fn embedded_handles_continue() {
 }
 
 #[test]
+fn the_ids_of_replaced_documents_stay_used() {
+    for (saved_shards, shards) in [(1, 1), (2, 2), (1, 2), (2, 1)] {
+        let (source, storage) = (open(), open());
+        let (_, backup) = create(&source, saved_shards);
+        create(&storage, shards);
+        let push = || {
+            let db = storage.database::<Note>("notes").unwrap();
+            [(); 20].map(|()| Note::default().push_into(&db).unwrap().header.id)
+        };
+        let lost = push();
+        replace(&storage, &backup);
+        assert!(
+            push().iter().all(|id| !lost.contains(id)),
+            "{saved_shards} {shards}"
+        );
+    }
+}
+
+#[test]
+fn an_exhausted_id_counter_continues_in_its_gap() {
+    let storage = open();
+    let (db, backup) = create(&storage, 1);
+    Note::default().insert_into(&u64::MAX, &db).unwrap();
+    assert_eq!(Note::default().push_into(&db).unwrap().header.id, 2);
+    replace(&storage, &backup);
+    assert_eq!(Note::default().push_into(&db).unwrap().header.id, 3);
+}
+
+#[test]
 fn clients_continue() {
     let (runtime, folder) = (Runtime::new().unwrap(), tempdir().unwrap());
     let configuration =

@@ -103,7 +103,8 @@ fn positions_outlast_a_leader_and_handles_outlast_a_restore() {
         first.storage.restore_with(backup.path(), &options).unwrap();
     });
     for (notes, number) in handles.iter().zip(2..) {
-        note(number).push_into(notes).unwrap();
+        // The id of the replaced note stays used.
+        assert!(note(number).push_into(notes).unwrap().header.id > 3);
     }
     second.expect(0..5);
     handles[0].publish(&"topic", &()).unwrap();

@@ -108,6 +108,10 @@ fn stored() -> (TempDir, Vec<CollectionHeader<u64>>) {
 
 #[track_caller]
 fn check_tree(db: &Database, headers: &[CollectionHeader<u64>]) {
+    check_tree_and_next_id(db, headers, 1_202);
+}
+
+fn check_tree_and_next_id(db: &Database, headers: &[CollectionHeader<u64>], next_id: u64) {
     let notes = Note::all(db).query().unwrap();
     assert!(notes.iter().map(|note| &note.header).eq(headers));
     assert_eq!(
@@ -120,7 +124,7 @@ fn check_tree(db: &Database, headers: &[CollectionHeader<u64>]) {
     assert_eq!(Note::search(db, "word9").count().unwrap(), 1);
     assert_eq!(
         notes[0].contents.clone().push_into(db).unwrap().header.id,
-        1_202
+        next_id
     );
     assert_eq!(db.verify().unwrap().len(), 0);
     db.list_executed_transactions(None, None).unwrap();
@@ -267,16 +271,17 @@ fn a_read_only_opening_refuses_the_collection_and_backs_it_up() {
 
     let target = tempfile::tempdir().unwrap();
     let db = open::<Office>(&target).unwrap();
-    for options in [
-        RestoreOptions::default(),
-        RestoreOptions::default().replace(),
+    for (options, next_id) in [
+        (RestoreOptions::default(), 1_202),
+        (RestoreOptions::default().replace(), 1_203),
     ] {
         db.storage()
             .restore_with(location.path(), &options.only("default"))
             .unwrap();
-        check_tree(
+        check_tree_and_next_id(
             &db.storage().database::<Office>("default").unwrap(),
             &headers,
+            next_id,
         );
     }
 }
