@@ -172,6 +172,18 @@ impl IdCounters {
         }
     }
 
+    /// Adds these counters to a list with one entry for each collection. The greater id wins, with its gaps.
+    pub fn merge_into(self, list: &mut Vec<Self>) {
+        match list
+            .iter()
+            .position(|one| one.collection == self.collection)
+        {
+            Some(index) if list[index].greatest < self.greatest => list[index] = self,
+            Some(_) => {}
+            None => list.push(self),
+        }
+    }
+
     /// Raises the greatest id. A collection that never had a document takes the gaps as well.
     pub(super) fn plan(&self, plan: &mut Plan<'_>, context: &Context) -> Result<()> {
         let [greatest, longest_gap, last_free] = id_keys(&self.collection);

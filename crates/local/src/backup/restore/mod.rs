@@ -27,10 +27,11 @@ use bonsaidb_core::connection::{ReadLevel, StorageConnection};
 use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::schema::{Schematic, SerializedCollection};
 use bonsaidb_core::transaction::Transaction;
+use bonsaidb_engine::write::IdCounters;
 
 use self::journal::{Entry, Layout};
 pub use self::options::RestoreOptions;
-use self::plan::{Planner, Step, refusal};
+use self::plan::{Planner, Step, id_counters, refusal};
 pub(super) use self::selection::RestoreSource;
 use self::selection::{Selected, is_system, select};
 pub(super) use self::steps::stored_names;
@@ -115,7 +116,7 @@ fn restore_merging<T>(
     for restore in restores {
         let name = &restore.selected.name;
         let layout = planner.layout(&restore.selected, planner.recorded_layout(name))?;
-        if name == ADMIN_DATABASE_NAME || !restore.create(&layout, fill, |_| Ok(()))? {
+        if name == ADMIN_DATABASE_NAME || !restore.create(&layout, &[], fill, |_| Ok(()))? {
             let merged = restore.merge(Transaction::new(), KeyTransaction::new(), fill);
             if let Err(crate::Error::Core(core::Error::DocumentConflict(..))) = merged {
                 let advice = "it already has documents of the backup, so the restore stops here: \
@@ -230,7 +231,7 @@ impl<T> Restore<'_, T> {
                 }),
             )
         };
-        match planner.step(&self.selected)? {
+        let counters = match planner.step(&self.selected)? {
             Step::Refuse => return Err(refusal(&[name])),
             Step::Skip(reason) => return Ok(reason),
             Step::Overwrite(documents, mut keys) => {
@@ -241,9 +242,9 @@ impl<T> Restore<'_, T> {
                 return self.merge(documents, keys, fill).map(|()| "restored");
             }
             Step::Recreate => self.delete(planner, former.unwrap_or(layout))?,
-            Step::Create => {}
-        }
-        if self.create(layout, fill, |epoch| {
+            Step::Create => Vec::new(),
+        };
+        if self.create(layout, &counters, fill, |epoch| {
             journal::write(storage, [entry(epoch)])
         })? {
             return Ok("restored");
@@ -251,33 +252,39 @@ impl<T> Restore<'_, T> {
         Err(core::Error::DatabaseNameAlreadyTaken(name.clone()).into())
     }
 
-    /// Records the layout of the database, deletes it, and waits until this node has removed its files.
-    fn delete(&self, planner: &Planner<'_>, former: &Layout) -> Result<()> {
+    /// Records the layout of the database, deletes it, and waits until this node has removed its files. Returns its
+    /// [`id_counters`].
+    fn delete(&self, planner: &Planner<'_>, former: &Layout) -> Result<Vec<Vec<IdCounters>>> {
         let (storage, name) = (self.storage, &self.selected.name);
-        let parts = Part::all(storage.catalog().shard_count(name)?);
-        if planner.options.replaces {
+        let shards = storage.catalog().shard_count(name)?;
+        let counters = if planner.options.replaces {
             journal::set(storage, name, Some(&Entry::pending(Some(former))))?;
+            let counters = id_counters(storage, name, shards);
             storage.delete_database(name)?;
+            counters
         } else {
             // Only a cluster plans a restore that does not replace.
             #[cfg(feature = "replication")]
             fence::delete_unused(planner, name, former)?;
-        }
+            Vec::new()
+        };
         let begun = Instant::now();
-        for part in parts {
+        for part in Part::all(shards) {
             while storage.store().database_exists(&part.name(name))?
                 && begun.elapsed() < DELETION_TIMEOUT
             {
                 std::thread::sleep(Duration::from_millis(20));
             }
         }
-        Ok(())
+        Ok(counters)
     }
 
     /// Creates the database. `on_staged` gets its epoch before it becomes visible. Returns false if the name exists.
+    /// It keeps the `counters` of the database that it replaces, since programs may still hold those ids.
     fn create(
         &self,
         layout: &Layout,
+        counters: &[Vec<IdCounters>],
         fill: Fill<'_, T>,
         on_staged: impl FnOnce(u64) -> Result<()>,
     ) -> Result<bool> {
@@ -290,10 +297,20 @@ impl<T> Restore<'_, T> {
                 return Ok(false);
             };
             let database = Database::new(open, storage.unrestricted());
+            let mut writer = self.writer(Target::Staged(&database));
+            // The number of shards changes only if it was one. Each shard then gets all counters.
+            let kept = counters
+                .get(usize::from(part.number))
+                .or(counters.first())
+                .filter(|_| part.shards == 1 || part.number > 0);
+            if let Some(kept) = kept {
+                writer.add_counters(kept);
+            }
             if layout.shards == selected.shards {
-                let mut writer = self.writer(Target::Staged(&database));
                 writer.copied = copied;
                 copied = self.write(writer, Some(part), fill)?;
+            } else if !writer.restored.counters.is_empty() {
+                writer.flush()?;
             }
             parts.push(database);
         }

@@ -11,6 +11,7 @@ use bonsaidb_core::permissions::bonsai::ServerAction;
 use bonsaidb_core::schema::Collection;
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_engine::tables::split_row_key;
+use bonsaidb_engine::write::IdCounters;
 
 use super::journal::{self, Entry, Layout};
 use super::options::RestoreOptions;
@@ -164,6 +165,18 @@ pub(super) fn part_infos(storage: &Storage, name: &str) -> Result<Vec<SnapshotIn
     Part::all(storage.catalog().shard_count(name)?)
         .map(|part| Ok(snapshot(storage, &part.name(name))?.info().clone()))
         .collect()
+}
+
+/// Returns the id counters of each part of a database, in order. A part that cannot be read has none.
+pub(super) fn id_counters(storage: &Storage, name: &str, shards: u16) -> Vec<Vec<IdCounters>> {
+    let (storage, mut may_wait) = (storage.unrestricted(), true);
+    let mut counters = Vec::new();
+    for part in Part::all(shards) {
+        let source = Source::take(&storage, &part.name(name), may_wait, &DamageCounts::new());
+        may_wait &= source.as_ref().is_ok_and(|source| !source.info().is_stale);
+        counters.push(source.map_or_else(|_| Vec::new(), |source| source.info().counters.clone()));
+    }
+    counters
 }
 
 fn snapshot(storage: &Storage, name: &str) -> Result<Source> {

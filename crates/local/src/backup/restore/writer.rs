@@ -152,13 +152,12 @@ impl<'a> RestoreWriter<'a> {
 
     /// Adds the id counters of collections. They come before the documents.
     pub fn add_counters(&mut self, counters: &[IdCounters]) {
-        let schematic = &self.schematic;
-        self.restored.counters.extend(
-            counters
-                .iter()
-                .map(|counters| counters.clone().renamed(schematic))
-                .filter(|counters| counters.fits(schematic)),
-        );
+        for one in counters {
+            let renamed = one.clone().renamed(&self.schematic);
+            if renamed.fits(&self.schematic) {
+                renamed.merge_into(&mut self.restored.counters);
+            }
+        }
     }
 
     /// Adds the unfinished cascades, after all documents.
