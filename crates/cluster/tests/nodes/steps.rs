@@ -7,6 +7,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::find::Findable;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
+use bonsaidb_core::search::Searchable;
 use bonsaidb_core::transaction::Steps;
 use bonsaidb_local::config::Builder;
 use serde::{Deserialize, Serialize};
@@ -124,6 +125,41 @@ fn a_rename_reaches_the_indexes_of_all_nodes_and_refuses_a_rollback() {
     follower.start_with(program.unwrap()).unwrap();
     let open = || follower.storage.database::<Memo>("office");
     until(|| matches!(open(), Err(Error::CollectionRenamed(..))));
+}
+
+/// Regression: a node kept its open indexes, whose tables the rename had dropped.
+#[test]
+fn lazy_views_and_searches_work_after_a_rename_without_a_restart() {
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "pages")]
+    #[index(visits)]
+    #[search(title)]
+    struct Titled {
+        visits: u64,
+        #[serde(default)]
+        title: String,
+    }
+    #[derive(Schema)]
+    #[schema(name = "memos", collections = [Titled], steps = only_rename)]
+    struct Searching;
+    fn only_rename(steps: &mut Steps) {
+        steps.rename_collection("pages", "memos", Titled::collection_name());
+    }
+
+    let [mut leader, mut follower] = pair();
+    let first = leader.deploy::<Searching>("office");
+    let second = follower.deploy::<Searching>("office");
+    first.wait_for_steps().unwrap();
+    second.wait_for_steps().unwrap();
+    let page = Titled {
+        visits: 1,
+        title: "bonsai".to_owned(),
+    };
+    wait(|| page.clone().overwrite_into(&1, &first));
+    for db in [&first, &second] {
+        assert_eq!(Titled::by_visits(db).query().unwrap().len(), 300);
+        assert_eq!(Titled::search(db, "bonsai").hits().unwrap().len(), 1);
+    }
 }
 
 #[test]
