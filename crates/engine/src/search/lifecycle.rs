@@ -1,5 +1,7 @@
 //! The maintenance hooks that the engine calls on an open full-text index (the trait `Index`).
 
+use std::any::Any;
+
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_store::{DamagedPage, Scope, Snapshot, TableId};
 
@@ -183,6 +185,12 @@ impl Index for SearchIndex {
     fn compact(&self, context: &Context) -> Result<()> {
         self.catch_up(context)?;
         self.merge_fully(context)
+    }
+
+    /// A rename of the collection replaces the main table.
+    fn can_replace(&self, successor: &dyn Index) -> bool {
+        let successor = (successor as &dyn Any).downcast_ref::<Self>();
+        successor.is_some_and(|index| index.table == self.table)
     }
 
     fn release_before(&self, change_count: u64) {

@@ -122,8 +122,17 @@ impl Index for ViewIndex {
     }
 
     fn can_replace(&self, successor: &dyn Index) -> bool {
-        let tables = |view: &Self| (view.states, view.tables().ok());
-        !self.is_eager() || (successor as &dyn Any).downcast_ref().map(tables) == Some(tables(self))
+        let successor = (successor as &dyn Any).downcast_ref::<Self>();
+        if self.is_eager() {
+            let tables = |view: &Self| (view.states, view.tables().ok());
+            return successor.map(tables) == Some(tables(self));
+        }
+        // A rename of the collection drops all generations that this instance knows.
+        let stored = successor.and_then(|view| view.tables().ok());
+        stored.is_none_or(|stored| {
+            self.tables_where(|table| table == stored.entries)
+                .is_ok_and(|known| known.entries == stored.entries)
+        })
     }
 
     fn position(&self, snapshot: &Snapshot) -> Result<Option<IndexPosition>> {
