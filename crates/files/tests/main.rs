@@ -3,3 +3,4 @@
 mod crashes;
 mod generic;
 mod large_file;
+mod lost_responses;
