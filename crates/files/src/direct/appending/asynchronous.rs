@@ -15,7 +15,7 @@ use super::{WriteBuffer, default_buffer_size};
 use crate::direct::{Async, File};
 use crate::layout::FileLayout;
 
-/// An append in flight. It returns its buffer, so that a failure loses no bytes.
+/// An append in flight. It returns its buffer, so that a refused append can be retried.
 type Appending = Pin<Box<dyn Future<Output = (Result<()>, Vec<u8>)> + Send>>;
 
 /// The async counterpart of [`BufferedAppend`](super::BufferedAppend).
@@ -65,6 +65,7 @@ where
 
     /// Appends the buffer. No write is accepted until that completes.
     fn poll_append(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.buffer.check()?;
         if self.appending().is_none() && !self.buffer.bytes.is_empty() {
             let bytes = std::mem::take(&mut self.buffer.bytes);
             *self.appending() = Some(append::<Config, D>(self.file, bytes));
@@ -72,13 +73,10 @@ where
         let Some(appending) = self.appending() else {
             return Poll::Ready(Ok(()));
         };
-        let (appended, mut bytes) = ready!(appending.as_mut().poll(context));
+        let (appended, bytes) = ready!(appending.as_mut().poll(context));
         *self.appending() = None;
-        if appended.is_ok() {
-            bytes.clear();
-        }
         self.buffer.bytes = bytes;
-        Poll::Ready(appended.map_err(io::Error::other))
+        Poll::Ready(self.buffer.record(appended))
     }
 }
 
@@ -102,6 +100,7 @@ where
         data: &[u8],
     ) -> Poll<io::Result<usize>> {
         let writer = self.get_mut();
+        writer.buffer.check()?;
         if writer.buffer.is_full() || writer.appending().is_some() {
             ready!(writer.poll_append(context))?;
         }

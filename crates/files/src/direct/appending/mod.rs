@@ -6,6 +6,8 @@ mod asynchronous;
 use std::io::{self, Write};
 
 use bonsaidb_core::connection::Connection;
+use bonsaidb_core::networking::Error::{Disconnected, RequestTimeout};
+use bonsaidb_core::{Error, Result};
 
 #[cfg(feature = "async")]
 pub use self::asynchronous::AsyncBufferedAppend;
@@ -26,6 +28,8 @@ fn default_buffer_size<Config: FileLayout>() -> usize {
 struct WriteBuffer {
     bytes: Vec<u8>,
     size: usize,
+    /// Whether an append had an unknown outcome. Another one could repeat its bytes, or leave a gap.
+    is_poisoned: bool,
 }
 
 impl WriteBuffer {
@@ -33,7 +37,30 @@ impl WriteBuffer {
         Self {
             bytes: Vec::new(),
             size: size.max(1),
+            is_poisoned: false,
         }
+    }
+
+    fn check(&self) -> io::Result<()> {
+        if self.is_poisoned {
+            return Err(io::Error::other(
+                "the outcome of an earlier append is unknown: check the length of the file, and \
+                 continue with a new writer",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Records the result of appending the bytes. They stay for a retry only if they were not written.
+    fn record(&mut self, appended: Result<()>) -> io::Result<()> {
+        self.is_poisoned = matches!(
+            appended,
+            Err(Error::Unavailable(_) | Error::Networking(Disconnected | RequestTimeout))
+        );
+        if appended.is_ok() || self.is_poisoned {
+            self.bytes.clear();
+        }
+        appended.map_err(io::Error::other)
     }
 
     fn is_full(&self) -> bool {
@@ -55,6 +82,7 @@ impl WriteBuffer {
 /// A buffered writer that appends to a file. The [buffer size](Self::set_buffer_size) defaults to 1 MiB.
 ///
 /// Each full buffer is appended in one transaction, so a crash leaves a prefix of the written bytes.
+/// After an append with an unknown outcome, such as a timeout, all further writes and flushes fail.
 ///
 /// Dropping it appends the rest, but ignores errors: call [`flush`](Write::flush) first.
 ///
@@ -103,6 +131,7 @@ impl<'a, Config: FileLayout, D: Connection + Clone> BufferedAppend<'a, Config, D
 
 impl<Config: FileLayout, D: Connection + Clone> Write for BufferedAppend<'_, Config, D> {
     fn write(&mut self, data: &[u8]) -> io::Result<usize> {
+        self.buffer.check()?;
         if self.buffer.is_full() {
             self.flush()?;
         }
@@ -110,10 +139,9 @@ impl<Config: FileLayout, D: Connection + Clone> Write for BufferedAppend<'_, Con
     }
 
     fn flush(&mut self) -> io::Result<()> {
+        self.buffer.check()?;
         let appended = self.file.append(&self.buffer.bytes);
-        appended.map_err(io::Error::other)?;
-        self.buffer.bytes.clear();
-        Ok(())
+        self.buffer.record(appended)
     }
 }
 
