@@ -5,11 +5,13 @@ use std::time::{Duration, SystemTime};
 use bonsaidb::access::{self, Audience};
 use bonsaidb::core::admin::PermissionGroup;
 use bonsaidb::core::connection::IdentityReference;
-use bonsaidb::core::document::KeyId;
+use bonsaidb::core::document::{Emit, KeyId};
 use bonsaidb::core::find::Find;
 use bonsaidb::core::keyvalue::KeyValue;
 use bonsaidb::core::permissions::Statement;
+use bonsaidb::core::permissions::bonsai::{BonsaiAction, DatabaseAction, ViewAction};
 use bonsaidb::core::pubsub::{PubSub, Subscriber};
+use bonsaidb::core::schema::{CollectionMapReduce, View, ViewMapResult, ViewSchema};
 use bonsaidb::files::{BonsaiFiles, FileConfig, FilesSchema};
 use bonsaidb::local::RestoreOptions;
 use bonsaidb::prelude::*;
@@ -155,6 +157,50 @@ fn the_stream_of_an_operator_ends_with_the_demotion() -> Result {
     storage.remove_permission_group_from_user(sam, group)?;
     let rest = stream.collect::<std::result::Result<Vec<_>, _>>();
     fails_with("Bypass", rest.as_ref().map(Vec::len));
+    Ok(())
+}
+
+#[test]
+fn a_view_stream_ends_with_the_permission_to_get_its_documents() -> Result {
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "notes", views = [ById])]
+    struct Note {
+        text: String,
+    }
+
+    #[derive(Clone, Debug, View, ViewSchema)]
+    #[view(collection = Note, key = u64, name = "by-id")]
+    struct ById;
+
+    impl CollectionMapReduce for ById {
+        fn map<'doc>(&self, note: CollectionDocument<Note>) -> ViewMapResult<'doc, Self> {
+            note.header.emit_key(note.header.id)
+        }
+    }
+
+    let folder = tempdir()?;
+    let query = BonsaiAction::Database(DatabaseAction::View(ViewAction::Query));
+    let permissions = vec![Statement::for_any().allowing(&query)];
+    let [owner, guest, _other] =
+        three::<Note>(&shared(&folder).authenticated_permissions(permissions));
+    for _ in 0..30 {
+        let text = "a".repeat(100_000);
+        Note { text }.push_into(&owner)?;
+    }
+    let storage = guest.storage();
+    let everything = Statement::for_any().allowing_all();
+    let group = PermissionGroup::named("support").with_group_ids([everything]);
+    let group = group.push_into(&storage.admin())?.header.id;
+    let sam = storage.create_user("sam")?;
+    storage.add_permission_group_to_user(sam, group)?;
+    let as_sam = storage
+        .assume_identity(IdentityReference::user(sam)?)?
+        .database::<Note>("default")?;
+    let mut stream = as_sam.view::<ById>().stream_with_docs()?;
+    let _first = stream.next().unwrap()?;
+    storage.remove_permission_group_from_user(sam, group)?;
+    let rest = stream.collect::<std::result::Result<Vec<_>, _>>();
+    fails_with("Get", rest.as_ref().map(Vec::len));
     Ok(())
 }
 
