@@ -116,8 +116,8 @@ impl<P> AuthorizedPages<P> {
                 "the stream has been open for an hour: resume it after its token",
             ));
         }
-        if let Some((collection, page)) = view_collection(&self.selection).zip(page.as_ref()) {
-            check_documents(&self.database, collection, page)?;
+        if let Some(page) = &page {
+            self.database.check_page(&self.selection, page)?;
         }
         Ok(page)
     }
@@ -199,6 +199,13 @@ const fn view_collection(selection: &Selection) -> Option<&CollectionName> {
     match selection {
         Selection::Mappings { query, .. } => Some(&query.view.collection),
         Selection::Find { .. } => None,
+    }
+}
+
+impl Database {
+    /// Fails unless the session may get each document in a page of a view query.
+    pub(crate) fn check_page(&self, selection: &Selection, page: &Page) -> Result<()> {
+        view_collection(selection).map_or(Ok(()), |name| check_documents(self, name, page))
     }
 }
 

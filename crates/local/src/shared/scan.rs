@@ -92,6 +92,7 @@ impl Scan {
 
     fn received(&mut self, response: Response, peer: Peer) -> Result<Page> {
         let page = Page::try_from(response)?;
+        self.handle.check_page(&self.selection, &page)?;
         if page.has_more {
             self.peer = Some(peer);
         } else {
