@@ -1,4 +1,4 @@
-//! Streams of a sharded database, while the memberships of their user change.
+//! Queries with `include` in a sharded database.
 
 use bonsaidb_core::Result;
 use bonsaidb_core::access::{Audience, statements};
@@ -30,7 +30,7 @@ struct Member {
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "posts")]
-#[access(read = users, write = users)]
+#[access(read = anyone, write = users)]
 struct Post {
     #[references(unchecked)]
     club: Ref<Club>,
@@ -40,6 +40,30 @@ struct Post {
 #[derive(Schema)]
 #[schema(name = "forum", collections = [Club, Member, Post])]
 struct Forum;
+
+#[test]
+fn the_targets_in_a_denied_collection_are_omitted() {
+    let configuration = StorageConfiguration::default()
+        .memory_only()
+        .with_schema::<Forum>();
+    let storage = Storage::open(configuration.unwrap()).unwrap();
+    let plain = storage.create_database::<Forum>("plain", false);
+    let sharded = storage.create_sharded_database::<Forum>("sharded", 2, false);
+    for (name, db) in [("plain", plain.unwrap()), ("sharded", sharded.unwrap())] {
+        Club { fee: 0 }.insert_into(&1, &db).unwrap();
+        let post = Post {
+            club: Ref::new(1),
+            text: String::new(),
+        };
+        post.push_into(&db).unwrap();
+        // The visitor has the permission to get clubs, but no grant can hold without a user.
+        let granted = Permissions::from(statements(db.schematic(), name, Audience::Users));
+        let visitor = db.with_effective_permissions(granted).unwrap();
+        let mut rows = Post::find(&visitor).include(|p| p.club).stream().unwrap();
+        let (_, club) = rows.next().unwrap().unwrap();
+        assert!(club.is_none(), "{name}");
+    }
+}
 
 /// Each page read the current targets with the memberships from the start of the stream.
 #[test]
