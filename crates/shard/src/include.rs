@@ -149,10 +149,12 @@ impl AsyncPages for Including {
             }
             for (number, ids) in by_shard {
                 let request = Request::GetMultiple(target.clone(), ids.into_iter().collect());
-                let found: Vec<OwnedDocument> = self.shards[usize::from(number) - 1]
-                    .call(request)
-                    .await?
-                    .try_into()?;
+                let response = self.shards[usize::from(number) - 1].call(request).await;
+                let found: Vec<OwnedDocument> = match response {
+                    // The access rules hide the whole collection. Permissions are checked above this layer.
+                    Err(Error::PermissionDenied(_)) => Vec::new(),
+                    response => response?.try_into()?,
+                };
                 budget.spend(found.iter().map(|one| one.contents.len()).sum())?;
                 documents.extend(found);
             }
