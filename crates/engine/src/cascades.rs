@@ -26,6 +26,17 @@ pub fn key(collection: &CollectionName, id: &[u8]) -> Vec<u8> {
     [PREFIX, &key_of(&collection.encoded(), id)].concat()
 }
 
+/// Returns the names that the queued targets of a collection may have. Each keeps the name under which it was queued.
+///
+/// `renames` has each former name with the present one.
+pub fn names<'a>(
+    renames: impl Iterator<Item = (&'a CollectionName, &'a CollectionName)>,
+    collection: &'a CollectionName,
+) -> impl Iterator<Item = &'a CollectionName> {
+    let own = renames.filter(move |(_, new)| *new == collection);
+    own.map(|(former, _)| former).chain([collection])
+}
+
 /// Undoes [`key`].
 pub fn target_of(key: &[u8]) -> Option<Target> {
     let (name, id) = split_key(key.strip_prefix(PREFIX)?)?;

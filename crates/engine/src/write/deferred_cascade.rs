@@ -23,12 +23,10 @@ impl Writer {
         let (mut writes, context) = (TransactionPlanner::new(self, None), &self.context);
         let mut known = Vec::new();
         for (name, id) in targets {
-            let renamed = context
-                .former_names
-                .iter()
-                .find(|(former, _)| former == name);
+            let mut all = context.schematic.collections();
+            let present = all.find(|one| self.queued_names(one).any(|queued| queued == name));
             // A program without the collection leaves it to the next one.
-            if let Ok(position) = writes.position(renamed.map_or(name, |(_, new)| new)) {
+            if let Ok(position) = writes.position(present.unwrap_or(name)) {
                 known.push((position as usize, id, cascades::key(name, id)));
             }
         }
@@ -54,6 +52,14 @@ impl Writer {
             Ok(())
         });
         pending?.wait()
+    }
+
+    fn queued_names<'a>(
+        &'a self,
+        collection: &'a CollectionName,
+    ) -> impl Iterator<Item = &'a CollectionName> {
+        let renames = self.context.former_names.iter();
+        cascades::names(renames.map(|pair| (&pair.0, &pair.1)), collection)
     }
 }
 
@@ -101,10 +107,8 @@ impl TransactionPlanner<'_> {
         if !has_queue || self.restored.is_some() {
             return Ok(());
         }
-        // A target keeps the name under which it was queued.
         let context = &self.writer.context;
-        let renames = context.former_names.iter().filter(|(_, new)| new == name);
-        for queued_as in renames.map(|(former, _)| former).chain([name]) {
+        for queued_as in self.writer.queued_names(name) {
             // A restore to an earlier time has the document again.
             if has_row(plan, context.meta, &cascades::key(queued_as, id))?
                 && !has_row(plan, context.collection(name)?.documents, id)?

@@ -99,8 +99,7 @@ impl<'a> ReferenceCheck<'a> {
 fn is_queued(snapshot: &Snapshot, collection: &CollectionName, id: &[u8]) -> bool {
     use bonsaidb_engine::{cascades, tables};
     let steps = StepRecords::read(snapshot).unwrap_or_default();
-    let renames = steps.former_names().filter(|(_, new)| *new == collection);
-    let mut names = renames.map(|(former, _)| former).chain([collection]);
+    let mut names = cascades::names(steps.former_names(), collection);
     names.any(|name| {
         let row = tables::read_row(snapshot, tables::META_TABLE, &cascades::key(name, id));
         matches!(row, Ok(Some(_)))
