@@ -88,98 +88,106 @@ fn scattered_deletions_by_filter_keep_the_reserve() {
 
 #[test]
 fn deletions_make_room() {
-    with_seeds(2, |seed| {
-        let (mut workload, mut disk) = (Workload::new(seed), FaultyFolder::new(seed));
-        let capacity = (3 << 20) + workload.random.below(2 << 20);
-        let bytes = [1_500, 6_000, 40_000][workload.random.below(3)];
-        set_capacity(&disk, capacity);
-        let mut databases = workload.open(&disk).unwrap();
-        workload.write(&databases, 1).unwrap();
-        let archive = databases[0]
-            .storage()
-            .create_database::<Plant>("archive", false)
-            .unwrap();
-        Plant::new(&mut workload.random, 800_000)
-            .push_into(&archive)
-            .unwrap();
-        drop(archive);
+    with_seeds(2, fill_and_delete);
+}
 
-        let drops_archive_in = workload.random.below(3);
-        for round in 0..3 {
-            fill(&mut workload, &databases, bytes);
-            print_sizes(
-                &disk,
-                format_args!("{capacity} bytes are full of documents of {bytes}"),
-            );
-            let archived = if round <= drops_archive_in {
-                800_000
-            } else {
-                0
-            };
-            assert!(
-                archived + workload.model[0].len() * bytes > capacity / 4,
-                "the WAL takes the room"
-            );
+/// Regression: a checkpoint of inserts took the pages that each small deletion had borrowed, and never completed.
+#[test]
+fn an_incomplete_checkpoint_leaves_the_reserve_to_deletions() {
+    fill_and_delete(10_020_008);
+}
+
+fn fill_and_delete(seed: u64) {
+    let (mut workload, mut disk) = (Workload::new(seed), FaultyFolder::new(seed));
+    let capacity = (3 << 20) + workload.random.below(2 << 20);
+    let bytes = [1_500, 6_000, 40_000][workload.random.below(3)];
+    set_capacity(&disk, capacity);
+    let mut databases = workload.open(&disk).unwrap();
+    workload.write(&databases, 1).unwrap();
+    let archive = databases[0]
+        .storage()
+        .create_database::<Plant>("archive", false)
+        .unwrap();
+    Plant::new(&mut workload.random, 800_000)
+        .push_into(&archive)
+        .unwrap();
+    drop(archive);
+
+    let drops_archive_in = workload.random.below(3);
+    for round in 0..3 {
+        fill(&mut workload, &databases, bytes);
+        print_sizes(
+            &disk,
+            format_args!("{capacity} bytes are full of documents of {bytes}"),
+        );
+        let archived = if round <= drops_archive_in {
+            800_000
+        } else {
+            0
+        };
+        assert!(
+            archived + workload.model[0].len() * bytes > capacity / 4,
+            "the WAL takes the room"
+        );
+        if workload.random.chance(50) {
             if workload.random.chance(50) {
-                if workload.random.chance(50) {
-                    databases[0].storage().close().unwrap();
-                }
-                disk = disk.kill();
-                set_capacity(&disk, capacity);
-                databases = workload.open(&disk).expect("a full folder opens");
+                databases[0].storage().close().unwrap();
             }
-            workload.check(&databases).unwrap();
-
-            if round == drops_archive_in {
-                databases[0]
-                    .storage()
-                    .delete_database("archive")
-                    .expect("a database can be deleted");
-            } else {
-                // The older half, or every other one.
-                let (plants, step) = (&workload.model[0], 1 + workload.random.below(2));
-                let ids = plants
-                    .keys()
-                    .copied()
-                    .step_by(step)
-                    .take(plants.len() / 2)
-                    .collect::<Vec<_>>();
-                let has_filter = workload.random.chance(40);
-                for ids in ids.chunks([3, 40, 300][workload.random.below(3)]) {
-                    print_sizes(&disk, format_args!("deleting {}", ids.len()));
-                    if has_filter {
-                        delete_by_filter(&mut workload, &databases[0], ids);
-                        continue;
-                    }
-
-                    let changes = ids.iter().map(|id| (*id, None)).collect();
-                    workload
-                        .apply(&databases, 0, changes)
-                        .expect("documents can be deleted");
-                }
-            }
-
-            // The power may fail while the room is being freed.
-            let power_off_at_sync = workload
-                .random
-                .chance(40)
-                .then(|| 1 + workload.random.below(30) as u64);
-            disk.set_faults(Faults {
-                capacity_bytes: Some(capacity),
-                power_off_at_sync,
-                ..Faults::default()
-            });
-            let written =
-                (0..100_000 / bytes).try_for_each(|_| append(&mut workload, &databases, 1, bytes));
+            disk = disk.kill();
             set_capacity(&disk, capacity);
-            if disk.is_off() {
-                return workload.assert_intact(&disk.restart(seed));
-            }
-            written.expect("there is room again");
-            check_indexes(&databases[0], &workload.model[0]).expect("the indexes catch up");
+            databases = workload.open(&disk).expect("a full folder opens");
         }
-        workload.assert_intact(&disk.restart(seed));
-    });
+        workload.check(&databases).unwrap();
+
+        if round == drops_archive_in {
+            databases[0]
+                .storage()
+                .delete_database("archive")
+                .expect("a database can be deleted");
+        } else {
+            // The older half, or every other one.
+            let (plants, step) = (&workload.model[0], 1 + workload.random.below(2));
+            let ids = plants
+                .keys()
+                .copied()
+                .step_by(step)
+                .take(plants.len() / 2)
+                .collect::<Vec<_>>();
+            let has_filter = workload.random.chance(40);
+            for ids in ids.chunks([3, 40, 300][workload.random.below(3)]) {
+                print_sizes(&disk, format_args!("deleting {}", ids.len()));
+                if has_filter {
+                    delete_by_filter(&mut workload, &databases[0], ids);
+                    continue;
+                }
+
+                let changes = ids.iter().map(|id| (*id, None)).collect();
+                workload
+                    .apply(&databases, 0, changes)
+                    .expect("documents can be deleted");
+            }
+        }
+
+        // The power may fail while the room is being freed.
+        let power_off_at_sync = workload
+            .random
+            .chance(40)
+            .then(|| 1 + workload.random.below(30) as u64);
+        disk.set_faults(Faults {
+            capacity_bytes: Some(capacity),
+            power_off_at_sync,
+            ..Faults::default()
+        });
+        let written =
+            (0..100_000 / bytes).try_for_each(|_| append(&mut workload, &databases, 1, bytes));
+        set_capacity(&disk, capacity);
+        if disk.is_off() {
+            return workload.assert_intact(&disk.restart(seed));
+        }
+        written.expect("there is room again");
+        check_indexes(&databases[0], &workload.model[0]).expect("the indexes catch up");
+    }
+    workload.assert_intact(&disk.restart(seed));
 }
 
 /// Regression: deletions and their checkpoints used up the reserve, even if they freed nothing.
