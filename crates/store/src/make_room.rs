@@ -200,9 +200,12 @@ impl FileSpace<'_> {
         )?;
 
         // A loan that cannot complete the checkpoint would only be missed by the next deletions.
-        self.space.refill_reserve().ok();
+        let repaid = self.space.refill_reserve();
         let bytes = changes(true).map(|row| row_bytes(&row) as u64).sum::<u64>();
         let purpose = (bytes < self.space.reserve_bytes() / 2).then_some(LoanKind::Checkpoint);
+        if purpose.is_none() {
+            repaid?; // The free pages are borrowed too, until a truncation returns them.
+        }
         self.write_steps(&mut changes(true), progress.records, purpose)?;
 
         let progress_rows = progress_rows(checkpointer.stream, progress);
