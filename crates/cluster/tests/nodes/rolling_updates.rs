@@ -208,3 +208,38 @@ fn a_follower_with_another_type_in_a_grant_serves_users() -> Result<(), Error> {
     assert_eq!(replies.next_timeout(timeout)?.unwrap().len(), 1);
     Ok(())
 }
+
+/// Regression: the follower compared the field with the id once, and then read the id in its place.
+#[test]
+fn a_natural_id_that_an_old_leader_does_not_enforce_is_read_from_the_field() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "rooms")]
+    struct OldRoom {
+        number: u64,
+    }
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "rooms")]
+    struct Room {
+        #[natural_id]
+        number: u64,
+    }
+
+    let (machines, [old, new]) = pair::<OldRoom, Room>();
+    let find = |number: u64| Room::find(&new).filter(|r| r.number.eq(number));
+    for number in [2, 3] {
+        OldRoom { number }.insert_into(&number, &old).unwrap();
+        assert_eq!(find(number).require_index().count().unwrap(), 1);
+    }
+    OldRoom { number: 1 }.insert_into(&4, &old).unwrap();
+    let assert_reads_the_field = || {
+        assert_eq!(wait(|| find(1).count()), 1);
+        let sorted = Room::find(&new)
+            .order_by(|r| r.number)
+            .select(|r| (r.id(), r.number));
+        assert_eq!(sorted.rows().unwrap(), [(4, 1), (2, 2), (3, 3)]);
+    };
+    assert_reads_the_field();
+    machines[1].lead();
+    assert_reads_the_field();
+}
