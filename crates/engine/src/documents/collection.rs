@@ -19,13 +19,14 @@ use bonsaidb_store::{LogIndex, Plan, Read, Scope, Snapshot, TableId};
 
 use super::id_allocator::IdAllocator;
 use super::id_allocator::IdFilter;
-use super::natural_ids::GeneratedId;
+use super::natural_ids::{Comparison, GeneratedId};
 use crate::Result;
 use crate::catalog::description::Description;
 use crate::compression::Compression;
 use crate::documents::change_log::{self, ChangePosition};
 use crate::documents::field_names::{FieldNames, field_names_table};
 use crate::documents::{Fill, Packing, RecordedTypes, TypeMarks, TypeRows, packed, replaced};
+use crate::sync::Latch;
 use crate::tables::{ABSENT, META_TABLE, change_log_table, id_keys, overflow_table, table_name};
 use crate::user_code;
 
@@ -129,7 +130,7 @@ pub struct Collection {
     /// Finds the natural id in contents, if the collection has one.
     natural_id: Option<Decode>,
     /// The result of the [scan of the natural ids](super::natural_ids), if one was needed.
-    pub(super) natural_ids_match: OnceLock<bool>,
+    pub(super) natural_id_comparison: Latch<Comparison>,
     /// Set when the indexes open, if the documents expire.
     pub(crate) expiry: OnceLock<Arc<super::ExpiryIndex>>,
 }
@@ -200,7 +201,7 @@ impl Collection {
             generates_ids: definition.generates_ids,
             generated_id: GeneratedId::of(schematic, name),
             natural_id: definition.natural_id,
-            natural_ids_match: OnceLock::new(),
+            natural_id_comparison: Latch::default(),
         };
         collection.fill = Fill::open(&collection, definition, snapshot);
         Ok(collection)

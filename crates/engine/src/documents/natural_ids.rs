@@ -2,17 +2,21 @@
 //!
 //! Writes enforce the equality, but documents may predate the attribute or the version of the type, or come from a backup. A row of the
 //! meta table names the field and version under which all were written. Without it, one scan in each process decides.
+//! A replica also checks the documents that have changed since, because its leader may lack the attribute. All nodes thus decide by
+//! the documents, not by their roles, and accept the same page tokens.
 //!
 //! A field with `#[generated_id]` has the same row. Without it, a [fill](super::Fill) is due, which writes the field and then the row.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::WriteId;
 use bonsaidb_core::internal::expr::syntax::DisplayPath;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic};
-use bonsaidb_store::{Plan, Read, Scope, Snapshot};
+use bonsaidb_store::{Plan, Read, Scope, Sequence, Snapshot};
 
 use super::{Collection, packed};
+use crate::context::Context;
 use crate::tables::{META_TABLE, continue_if, has_rows, table_name};
 use crate::{Error, Result};
 
@@ -109,32 +113,73 @@ pub fn record_mismatch(plan: &mut Plan<'_>, collection: &Collection) {
     plan.put(collection.meta, row_key(&collection.name), Vec::new());
 }
 
-/// Returns whether the field equals the id in all documents that decode.
-pub fn all_match(
-    snapshot: &Snapshot,
-    schematic: &Schematic,
-    collection: &Collection,
-) -> Result<bool> {
+/// The result of comparing the field with the ids. A greater one replaces a lesser one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Comparison {
+    #[default]
+    Pending,
+    /// They were equal in all documents after this transaction.
+    EqualAt(Sequence),
+    Different,
+}
+
+/// Returns whether the field now equals the id in all documents that decode.
+pub fn all_match(context: &Context, collection: &Collection) -> Result<bool> {
     if collection.generated_id.is_some() {
         return Ok(true); // The collection serves nothing before its fill.
     }
+    let snapshot = context.store.snapshot()?;
     if let Some(stored) = snapshot.get(collection.meta, &row_key(&collection.name))? {
-        return Ok(Some(stored) == row_value(schematic, &collection.name));
+        return Ok(Some(stored) == row_value(&context.schematic, &collection.name));
     }
-    if let Some(scanned) = collection.natural_ids_match.get() {
-        return Ok(*scanned);
+    let known = *collection.natural_id_comparison.lock();
+    let now = snapshot.sequence();
+    let since = match known {
+        Comparison::Pending => None,
+        Comparison::EqualAt(then) if then < now && context.store.is_replicated() => Some(then),
+        Comparison::EqualAt(_) => return Ok(true),
+        Comparison::Different => return Ok(false),
+    };
+    let found = if compare(context, &snapshot, collection, since).unwrap_or(false) {
+        Comparison::EqualAt(now)
+    } else {
+        Comparison::Different
+    };
+    let mut latest = collection.natural_id_comparison.lock();
+    *latest = found.max(*latest);
+    Ok(*latest != Comparison::Different)
+}
+
+/// Returns whether the field equals the id in the documents that have changed after `since`, or in all if those are unknown.
+fn compare(
+    context: &Context,
+    snapshot: &Snapshot,
+    collection: &Collection,
+    since: Option<Sequence>,
+) -> Result<bool> {
+    let is_equal = |id: DocumentId, row: &[u8]| {
+        let document = packed::document(snapshot, &collection.packing, row, id)?;
+        let field = collection.natural_id(None, &document.contents);
+        Ok::<_, Error>(field.is_none_or(|field| *field == document.header.id))
+    };
+    let (log, documents) = (&context.transaction_log, collection.documents);
+    if let Some(since) = since
+        && let Ok(Some(changed)) = log.changed(snapshot, [since, snapshot.sequence()], documents)
+    {
+        for id in changed {
+            let row = snapshot.get(documents, &id)?;
+            if let Some(row) = row
+                && !is_equal(id, &row)?
+            {
+                return Ok(false);
+            }
+        }
+        return Ok(true);
     }
     let mut matches = true;
-    let scan = snapshot
-        .range_from(collection.documents, &[])?
-        .visit(|id, row| {
-            let document = packed::document(snapshot, &collection.packing, row, id.try_into()?)?;
-            matches = collection
-                .natural_id(None, &document.contents)
-                .is_none_or(|field| *field == document.header.id);
-            Ok::<_, Error>(continue_if(matches))
-        });
-    Ok(*collection
-        .natural_ids_match
-        .get_or_init(|| scan.is_ok() && matches))
+    snapshot.range_from(documents, &[])?.visit(|id, row| {
+        matches = is_equal(DocumentId::try_from(id)?, row)?;
+        Ok::<_, Error>(continue_if(matches))
+    })?;
+    Ok(matches)
 }

@@ -26,7 +26,8 @@ pub(super) struct BoundQuery {
     pub aggregation: Option<BoundAggregation>,
     /// Whether it has joins or is part of one, and so must read nothing but its snapshot.
     pub is_joined: bool,
-    natural_id: Option<Path>,
+    /// The field in whose place it reads the id.
+    pub natural_id: Option<Path>,
 }
 
 pub(super) struct BoundAggregation {

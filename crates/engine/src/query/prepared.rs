@@ -101,8 +101,22 @@ impl Prepared {
             pinned.map(|pinned| &pinned.documents),
         )?;
         let (plan, sources) = choose(context, views, &bound, pinned)?;
+        if pinned.is_none() && Self::needs_rebinding(context, collection, &bound)? {
+            return Self::planned(context, views, None, bound.query, aggregation);
+        }
         let expired = find_expired(&bound, collection, &sources.documents)?;
         Ok(Self::of(bound, (plan, sources), expired))
+    }
+
+    /// Whether the query reads the id in place of a field, and another leader has since stored a document in which they differ.
+    pub(super) fn needs_rebinding(
+        context: &Context,
+        collection: &Collection,
+        bound: &BoundQuery,
+    ) -> Result<bool> {
+        Ok(bound.natural_id.is_some()
+            && context.store.is_replicated()
+            && !natural_ids::all_match(context, collection)?)
     }
 
     /// Binds a query, and checks its token.
@@ -114,11 +128,9 @@ impl Prepared {
         aggregation: Option<&Aggregation>,
         pinned: Option<&Snapshot>,
     ) -> Result<BoundQuery> {
-        let all_match =
-            || natural_ids::all_match(&context.store.snapshot()?, &context.schematic, collection);
         let mut bound = user_code::call("the query", || {
             BoundQuery::new(&context.schematic, query, aggregation, &|| {
-                all_match().unwrap_or(false)
+                natural_ids::all_match(context, collection).unwrap_or(false)
             })
         })?;
         let (after, binding) = (&bound.query.after, bound.binding);

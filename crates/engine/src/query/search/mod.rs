@@ -72,6 +72,9 @@ impl Prepared {
         let collection = context.collection(&query.collection)?;
         let bound = Self::bind(context, collection, query, yields.aggregation(), None)?;
         let (plan, sources) = Self::plan_search(context, indexes, &bound)?;
+        if Self::needs_rebinding(context, collection, &bound)? {
+            return Self::search(context, (indexes, views), bound.query, yields);
+        }
         let expired = find_expired(&bound, collection, &sources.documents)?;
         let mut prepared = Self::of(bound, (plan, sources), expired);
         if (&prepared.bound.query, &yields).has_joins() {
