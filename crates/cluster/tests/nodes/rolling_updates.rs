@@ -8,11 +8,14 @@ use bonsaidb_cluster::Mode;
 use bonsaidb_core::Error;
 use bonsaidb_core::access::{Audience, statements};
 use bonsaidb_core::connection::{Connection, ReadLevel, StorageConnection};
-use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::document::{CollectionDocument, DocumentId, Emit};
 use bonsaidb_core::find::{Findable, UpdateFields};
 use bonsaidb_core::internal::expr::syntax::{Update, UpdateStep};
 use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
-use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
+use bonsaidb_core::schema::{
+    Collection, CollectionMapReduce, Ref, Schema, SerializedCollection, View, ViewMapResult,
+    ViewSchema,
+};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::Builder;
 use serde::{Deserialize, Serialize};
@@ -242,4 +245,46 @@ fn a_natural_id_that_an_old_leader_does_not_enforce_is_read_from_the_field() {
     assert_reads_the_field();
     machines[1].lead();
     assert_reads_the_field();
+}
+
+/// Regression: a view that a node had read as a follower was never compared with its map function.
+#[test]
+fn a_promoted_follower_rebuilds_an_eager_view_whose_map_differs() {
+    macro_rules! release {
+        ($item:ident, $view:ident, $factor:literal) => {
+            #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+            #[collection(name = "items", views = [$view])]
+            struct $item {
+                number: u64,
+            }
+
+            #[derive(Clone, Debug, View, ViewSchema)]
+            #[view(collection = $item, key = u64, name = "scaled")]
+            #[view_schema(policy = Eager)]
+            struct $view;
+
+            impl CollectionMapReduce for $view {
+                fn map<'doc>(&self, item: CollectionDocument<$item>) -> ViewMapResult<'doc, Self> {
+                    item.header.emit_key(item.contents.number * $factor)
+                }
+            }
+        };
+    }
+    release!(OldItem, Doubled, 2);
+    release!(Item, Tripled, 3);
+
+    let (machines, [old, new]) = pair::<OldItem, Item>();
+    OldItem { number: 1 }.push_into(&old).unwrap();
+    let key = || {
+        let mappings = wait(|| new.view::<Tripled>().query());
+        mappings.into_iter().next().unwrap().key
+    };
+    assert_eq!(key(), 2);
+    machines[1].lead();
+    until(|| key() == 3);
+
+    // The first leader checks again, although it has led before.
+    machines[0].lead();
+    wait(|| OldItem { number: 5 }.push_into(&old));
+    until(|| key() == 2);
 }
