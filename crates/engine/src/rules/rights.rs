@@ -74,8 +74,8 @@ impl RuleIndexes {
     }
 
     #[inline]
-    pub fn are_complete(&self) -> bool {
-        self.all().all(|view| view.is_complete())
+    pub fn are_ready(&self, context: &Context) -> bool {
+        self.all().all(|view| view.is_ready(context))
     }
 }
 

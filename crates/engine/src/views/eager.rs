@@ -248,7 +248,7 @@ pub fn build_eager_views<'a>(
     views: impl Iterator<Item = &'a Arc<ViewIndex>>,
 ) -> Result<()> {
     for view in views {
-        if !view.is_complete()
+        if !view.is_ready(context)
             || context.store.is_replicated()
                 && view.is_restarted(context, &context.store.snapshot()?)?
         {

@@ -84,6 +84,8 @@ pub struct ViewIndex {
     pub(super) first_rival: Latch<Vec<u8>>,
     /// Set once the entries are known to come from the map function of this program.
     pub(super) is_map_checked: AtomicBool,
+    /// The number of remote writes when this node, as the leader, last began to check an eager view.
+    pub(super) checked_at: AtomicU64,
     pub(super) skipped: SkippedDocuments,
     pub(super) reduce_state: ReduceState,
     pub(crate) counters: ViewCounters,
@@ -191,6 +193,7 @@ impl ViewIndex {
             complete: AtomicBool::new(false),
             first_rival: Latch::default(),
             is_map_checked: AtomicBool::new(is_new),
+            checked_at: AtomicU64::new(0),
             reduce_state: ReduceState::new(is_new),
             counters: ViewCounters::default(),
         }

@@ -3,7 +3,7 @@
 //!
 //! Code cannot be compared, but its results can. At the first use of a view after opening, a sample of the documents is
 //! mapped again. If the output for one differs from the index, the index is rebuilt. The sample has every document of a
-//! small collection.
+//! small collection. Only a leader checks an eager view, and it does so again after each other leader.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;

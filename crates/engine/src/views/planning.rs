@@ -49,7 +49,7 @@ impl ViewIndex {
                     },
             )
         };
-        self.is_complete() || is_warm() == Some(true)
+        self.is_ready(context) || is_warm() == Some(true)
     }
 
     /// Brings the index up to date, and returns a consistent snapshot. In a read-only storage, a lazy one may
@@ -69,7 +69,7 @@ impl ViewIndex {
         mut limit: usize,
     ) -> Result<Option<BTreeSet<DocumentId>>> {
         let is_ready = if self.policy.is_eager() {
-            self.is_complete()
+            self.is_ready(context)
         } else {
             self.is_map_checked
                 .load(std::sync::atomic::Ordering::Acquire)

@@ -76,6 +76,12 @@ impl SkippedDocuments {
         }
     }
 
+    /// Forgets what is known about the table, after another leader may have written to it.
+    pub(super) fn reset(&self) {
+        self.was_empty.store(false, Ordering::Release);
+        self.was_retried.store(false, Ordering::Release);
+    }
+
     /// Skips a document, and logs the reason.
     pub(super) fn report(&self, header: &Header, reason: &str) -> Emissions {
         let reason = reason.chars().take(REASON_MAX).collect::<String>();

@@ -28,6 +28,9 @@ use crate::views::write::EntryWriter;
 use crate::views::{State, ViewIndex, ViewSnapshot};
 use crate::{Error, Result};
 
+/// The value of `ViewIndex::checked_at` after a build on a follower, which skips the checks.
+const NEVER: u64 = u64::MAX;
+
 /// The writer of one view during a flight.
 pub(super) struct Indexer<'a> {
     pub index: &'a ViewIndex,
@@ -372,16 +375,26 @@ impl ViewIndex {
         });
     }
 
-    /// Builds an eager view, unless it is complete. Fails with a violation while it has [rivals](super::rivals).
+    /// Builds an eager view, unless it is ready. Fails with a violation while it has [rivals](super::rivals).
     pub fn build(&self, context: &Context) -> Result<()> {
-        if self.is_complete() {
+        if self.is_ready(context) {
             return Ok(());
         }
         user_code::may_wait_for(&self.name)?;
         let mut reporter = context.options.progress.reporter();
         let _flight = self.updates.begin(); // It ends before the reporter does.
+        if self.needs_leader_check(context) {
+            self.complete.store(false, Ordering::Release);
+            self.is_map_checked.store(false, Ordering::Release);
+            self.skipped.reset();
+            self.checked_at
+                .store(context.store.foreign_writes(), Ordering::Release);
+        }
         if self.is_complete() {
             return Ok(());
+        }
+        if context.is_follower() {
+            self.checked_at.store(NEVER, Ordering::Release);
         }
         let built = Indexer::new(self, context, &mut reporter).and_then(Indexer::build);
         built.map_err(|error| self.map_read_only(error))
@@ -401,6 +414,20 @@ impl ViewIndex {
     /// Whether an eager view is built, and has no [rivals](super::rivals).
     pub fn is_complete(&self) -> bool {
         self.complete.load(Ordering::Acquire)
+    }
+
+    /// Whether an eager view is complete, and [`build`](Self::build) has nothing to check.
+    pub(crate) fn is_ready(&self, context: &Context) -> bool {
+        // In this order, because a check clears `complete` before it sets `checked_at`.
+        !self.needs_leader_check(context) && self.is_complete()
+    }
+
+    /// Whether this node leads, and another program may have written the entries of an eager view since the last check.
+    fn needs_leader_check(&self, context: &Context) -> bool {
+        let store = &context.store;
+        store.is_replicated()
+            && self.checked_at.load(Ordering::Acquire) != store.foreign_writes()
+            && store.takes_writes()
     }
 
     /// Returns whether another leader has begun to rebuild a complete eager view, which then no longer counts as complete.

@@ -142,7 +142,7 @@ impl Writer {
     #[inline]
     #[allow(clippy::missing_const_for_fn)] // only in a build without them
     pub fn are_rules_ready(&self) -> bool {
-        self.rule_indexes.are_complete()
+        self.rule_indexes.are_ready(&self.context)
     }
 
     /// Ends the attempts of clients, whose snapshots keep the files open.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bonsaidb_collections::LiteMap;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 
+use crate::context::Context;
 use crate::views::ViewIndex;
 
 /// The indexes of no membership collection.
@@ -17,7 +18,7 @@ impl RuleIndexes {
         Self
     }
 
-    pub const fn are_complete(&self) -> bool {
+    pub const fn are_ready(&self, _: &Context) -> bool {
         true
     }
 }

@@ -64,7 +64,7 @@ impl Writer {
         if has_checks {
             // A validator may write to any collection, and a plan cannot build its indexes. It reports those that it lacks.
             let eager = self.eager.values().flatten();
-            for view in eager.filter(|view| !view.is_complete()) {
+            for view in eager.filter(|view| !view.is_ready(&self.context)) {
                 let _ = view.build(&self.context);
             }
         }
