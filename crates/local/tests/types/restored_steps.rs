@@ -1,9 +1,10 @@
 //! Tests of steps and backups: a restored database runs exactly the steps that its documents have not passed.
 
 use bonsaidb_core::connection::{Connection, StorageConnection};
-use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_core::schema::{Schema, SerializedCollection};
+use bonsaidb_core::transaction::Steps;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
-use bonsaidb_local::{Database, IncrementalBackups, RestoreOptions};
+use bonsaidb_local::{Database, IncrementalBackups, RestoreOptions, Storage};
 use tempfile::TempDir;
 
 use super::steps::{Counting, Note, deferred, open, stored, visits};
@@ -67,4 +68,41 @@ fn each_point_in_time_has_the_record_of_its_documents() {
         restored.wait_for_steps().unwrap();
         assert_eq!(visits(&restored), [1; 301]);
     }
+}
+
+/// Regression: the restore deleted the database, and then refused the backup.
+#[test]
+fn a_backup_that_cannot_be_resharded_replaces_no_database() {
+    #[derive(Schema)]
+    #[schema(name = "notes", collections = [Note], steps = narrow)]
+    struct Narrowing;
+    fn narrow(steps: &mut Steps) {
+        steps.each::<Note>("narrow", |note, _| {
+            u8::try_from(note.contents.visits)?;
+            Ok(())
+        });
+    }
+    fn sharded<S: Schema>(folder: &TempDir, shards: u16) -> Database {
+        let configuration = StorageConfiguration::new(folder).defer_steps();
+        let storage = Storage::open(configuration.with_schema::<S>().unwrap()).unwrap();
+        storage
+            .create_sharded_database::<S>("notes", shards, true)
+            .unwrap()
+    }
+    let [source, target] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let mut notes = vec![Note::default(); 1_000];
+    notes[999].visits = 256;
+    Note::push_all(notes, &sharded::<Note>(&source, 2)).unwrap();
+    let stopped = sharded::<Narrowing>(&source, 2);
+    stopped.wait_for_steps().unwrap_err();
+    let location = backup(&stopped);
+    let options = RestoreOptions::default().only("notes").replace();
+    let restore = |db: &Database| db.storage().restore_with(location.path(), &options);
+
+    let db = sharded::<Narrowing>(&target, 3);
+    Note::default().push_into(&db).unwrap();
+    let refused = restore(&db).unwrap_err();
+    assert!(refused.to_string().contains("during a step"), "{refused}");
+    assert_eq!(visits(&db), [0]);
+    restore(&stopped).unwrap();
 }
