@@ -154,10 +154,6 @@ fn restore_planned<T>(
     let (mut layouts, mut refused, mut pending) = (Vec::new(), Vec::new(), Vec::new());
     for restore @ Restore { selected, .. } in &restores {
         let step = planner.step(selected)?;
-        if options.replaces && matches!(step, Step::Recreate | Step::Overwrite(..)) {
-            // A damaged or stale backup must not cost the present data.
-            restore.write(restore.writer(Target::Nowhere), None, fill)?;
-        }
         match step {
             Step::Refuse => {
                 // An interrupted restore may have fenced it just after its first write.
@@ -180,6 +176,10 @@ fn restore_planned<T>(
             &*storage.registry().schema(&selected.schema)?,
             layout.shards,
         )?;
+        if options.replaces && matches!(step, Step::Recreate | Step::Overwrite(..)) {
+            // A damaged or stale backup must not cost the present data.
+            restore.dry_run(&layout, fill)?;
+        }
         layouts.push((layout, former));
     }
     if !refused.is_empty() {
@@ -212,6 +212,18 @@ struct Restore<'a, T> {
 }
 
 impl<T> Restore<'_, T> {
+    /// Reads the backup with as many writers as [`create`](Self::create), since each compares the steps of its parts.
+    fn dry_run(&self, layout: &Layout, fill: Fill<'_, T>) -> Result<()> {
+        if layout.shards == self.selected.shards {
+            for part in Part::all(layout.shards) {
+                self.write(self.writer(Target::Nowhere), Some(part), fill)?;
+            }
+        } else {
+            self.write(self.writer(Target::Nowhere), None, fill)?;
+        }
+        Ok(())
+    }
+
     /// Plans the step again, since clients may have written meanwhile, and takes it. Returns a note for the operator.
     fn execute(
         &self,

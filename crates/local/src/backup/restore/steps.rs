@@ -43,7 +43,6 @@ impl RestoreWriter<'_> {
     pub fn add_steps(&mut self, records: &StepRecords) -> Result<()> {
         records.check_names(&self.schematic())?;
         let is_needed = match (&self.steps.records, self.target) {
-            (_, Target::Nowhere) => false,
             (Some(first), _) if first.has_same_progress(records) => false,
             (Some(_), _) => {
                 return Err(self.refusal(
