@@ -139,3 +139,14 @@ fn groups_follow_an_earlier_order_that_their_keys_decide() -> Result {
     );
     Ok(())
 }
+
+#[test]
+fn groups_are_sorted_by_a_sum_with_more_digits_than_a_decimal() -> Result {
+    let db = open()?;
+    // Each quotient has 28 places, so the exact sum of Ada's two has 30 digits.
+    let groups = Booking::find(&db)
+        .group_by(|b| b.member.id())
+        .order_by(|b| sum((b.paid + 20) / 3).asc());
+    assert_eq!(groups.keys()?, [2, 9, 1]);
+    Ok(())
+}
