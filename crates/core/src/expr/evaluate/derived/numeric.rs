@@ -255,7 +255,11 @@ impl Numeric {
         let Self::Decimal(digits, places) = self else {
             return Err(NO_NUMBER);
         };
-        rust_decimal::Decimal::try_from_i128_with_scale(digits, places).or(Err(OVERFLOW))
+        // An exact sum can have more digits than the type. Its parser rounds the last places.
+        rust_decimal::Decimal::try_from_i128_with_scale(digits, places)
+            .ok()
+            .or_else(|| self.value().as_str()?.parse().ok())
+            .ok_or(OVERFLOW)
     }
 
     #[allow(clippy::cast_possible_truncation)] // checked
