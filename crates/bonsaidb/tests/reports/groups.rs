@@ -150,3 +150,23 @@ fn groups_are_sorted_by_a_sum_with_more_digits_than_a_decimal() -> Result {
     assert_eq!(groups.keys()?, [2, 9, 1]);
     Ok(())
 }
+
+#[test]
+fn groups_follow_all_prefixes_of_a_sort_key_before_a_computed_one() -> Result {
+    let db = open()?;
+    let abe = Member {
+        name: "Abe".to_owned(),
+        sponsor: Some(Ref::new(1)),
+        ..Member::default()
+    };
+    abe.push_into(&db)?;
+    let groups = Member::find(&db)
+        .order_by(|m| m.name.desc())
+        .order_by(|m| m.sponsor.asc().none_last())
+        .group_by(|m| (m.name.left(2), m.name.left(1), m.sponsor.id()));
+    assert_eq!(
+        text(groups.keys()?),
+        "[(Cy, C, Some(2)), (Be, B, Some(1)), (Ad, A, None), (Ab, A, Some(1))]"
+    );
+    Ok(())
+}
