@@ -224,12 +224,9 @@ fn group_order(
         .filter(|_| !groups.is_empty())
     {
         let column = evaluator.column(&key.path)?;
-        let (same, mut key) = (
-            groups.iter().position(|one| one.path() == column.path()),
-            key.clone(),
-        );
-        if let Some(position) = same {
+        if let Some(position) = groups.iter().position(|one| one.path() == column.path()) {
             add(position, key.descending);
+            usable.push(key.clone());
         } else if groups.iter().any(|one| one.is_rounded(&column)) {
             for (position, one) in groups
                 .iter()
@@ -237,17 +234,20 @@ fn group_order(
                 .filter(|one| one.1.is_rounded(&column))
             {
                 add(position, key.descending);
-                key.path = one.path().to_vec();
+                usable.push(Order {
+                    path: one.path().to_vec(),
+                    descending: key.descending,
+                });
             }
         } else if GroupBinder::new(evaluator, groups.to_vec(), Vec::new())
             .ordered_column(&key.path)
             .is_ok()
         {
             is_computed = true;
+            usable.push(key.clone());
         } else {
             break;
         }
-        usable.push(key);
     }
     for position in 0..groups.len() {
         add(position, false);
