@@ -203,7 +203,7 @@ impl FileSpace<'_> {
         let repaid = self.space.refill_reserve();
         let bytes = changes(true).map(|row| row_bytes(&row) as u64).sum::<u64>();
         let purpose = (bytes < self.space.reserve_bytes() / 2).then_some(LoanKind::Checkpoint);
-        if purpose.is_none() {
+        if purpose.is_none() && btree.used_bytes()? + bytes > btree.end_bytes() {
             repaid?; // The free pages are borrowed too, until a truncation returns them.
         }
         self.write_steps(&mut changes(true), progress.records, purpose)?;
