@@ -13,10 +13,10 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::WriteId;
 use bonsaidb_core::internal::expr::syntax::DisplayPath;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic};
-use bonsaidb_store::{Plan, Read, Scope, Sequence, Snapshot};
+use bonsaidb_store::{Database, Plan, Read, Scope, Sequence, Snapshot};
 
 use super::{Collection, packed};
-use crate::context::Context;
+use crate::changes::TransactionLog;
 use crate::tables::{META_TABLE, continue_if, has_rows, table_name};
 use crate::{Error, Result};
 
@@ -124,23 +124,28 @@ pub(super) enum Comparison {
 }
 
 /// Returns whether the field now equals the id in all documents that decode.
-pub fn all_match(context: &Context, collection: &Collection) -> Result<bool> {
+pub fn all_match(
+    store: &Database,
+    log: &TransactionLog,
+    schematic: &Schematic,
+    collection: &Collection,
+) -> Result<bool> {
     if collection.generated_id.is_some() {
         return Ok(true); // The collection serves nothing before its fill.
     }
-    let snapshot = context.store.snapshot()?;
+    let snapshot = store.snapshot()?;
     if let Some(stored) = snapshot.get(collection.meta, &row_key(&collection.name))? {
-        return Ok(Some(stored) == row_value(&context.schematic, &collection.name));
+        return Ok(Some(stored) == row_value(schematic, &collection.name));
     }
     let known = *collection.natural_id_comparison.lock();
     let now = snapshot.sequence();
     let since = match known {
         Comparison::Pending => None,
-        Comparison::EqualAt(then) if then < now && context.store.is_replicated() => Some(then),
+        Comparison::EqualAt(then) if then < now && store.is_replicated() => Some(then),
         Comparison::EqualAt(_) => return Ok(true),
         Comparison::Different => return Ok(false),
     };
-    let found = if compare(context, &snapshot, collection, since).unwrap_or(false) {
+    let found = if compare(log, &snapshot, collection, since).unwrap_or(false) {
         Comparison::EqualAt(now)
     } else {
         Comparison::Different
@@ -152,7 +157,7 @@ pub fn all_match(context: &Context, collection: &Collection) -> Result<bool> {
 
 /// Returns whether the field equals the id in the documents that have changed after `since`, or in all if those are unknown.
 fn compare(
-    context: &Context,
+    log: &TransactionLog,
     snapshot: &Snapshot,
     collection: &Collection,
     since: Option<Sequence>,
@@ -162,7 +167,7 @@ fn compare(
         let field = collection.natural_id(None, &document.contents);
         Ok::<_, Error>(field.is_none_or(|field| *field == document.header.id))
     };
-    let (log, documents) = (&context.transaction_log, collection.documents);
+    let documents = collection.documents;
     if let Some(since) = since
         && let Ok(Some(changed)) = log.changed(snapshot, [since, snapshot.sequence()], documents)
     {

@@ -116,7 +116,7 @@ impl Prepared {
     ) -> Result<bool> {
         Ok(bound.natural_id.is_some()
             && context.store.is_replicated()
-            && !natural_ids::all_match(context, collection)?)
+            && !natural_ids_match(context, collection)?)
     }
 
     /// Binds a query, and checks its token.
@@ -130,7 +130,7 @@ impl Prepared {
     ) -> Result<BoundQuery> {
         let mut bound = user_code::call("the query", || {
             BoundQuery::new(&context.schematic, query, aggregation, &|| {
-                natural_ids::all_match(context, collection).unwrap_or(false)
+                natural_ids_match(context, collection).unwrap_or(false)
             })
         })?;
         let (after, binding) = (&bound.query.after, bound.binding);
@@ -312,4 +312,9 @@ impl<'a> Execution<'a> {
             .as_ref()
             .is_none_or(|after| *key > *after.key)
     }
+}
+
+fn natural_ids_match(context: &Context, collection: &Collection) -> Result<bool> {
+    let log = &context.transaction_log;
+    natural_ids::all_match(&context.store, log, &context.schematic, collection)
 }
