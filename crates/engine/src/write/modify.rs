@@ -129,6 +129,9 @@ impl<'a> Modifier<'a> {
             &writes.writer.context,
             writes.collections[position as usize].collection,
         );
+        if !matches!(self.candidates, Candidates::Ids(_)) {
+            plan.note_snapshot();
+        }
         let joined;
         let mut inputs = Vec::new();
         let ids = match &mut self.candidates {

@@ -97,6 +97,12 @@ fn an_incomplete_checkpoint_leaves_the_reserve_to_deletions() {
     fill_and_delete(10_020_008);
 }
 
+/// Regression: a deletion by filter made room under its own snapshot. That needs a race, which one run in five had on a busy machine.
+#[test]
+fn a_deletion_by_filter_makes_room_only_before_its_snapshot() {
+    fill_and_delete(10_021_000);
+}
+
 fn fill_and_delete(seed: u64) {
     let (mut workload, mut disk) = (Workload::new(seed), FaultyFolder::new(seed));
     let capacity = (3 << 20) + workload.random.below(2 << 20);

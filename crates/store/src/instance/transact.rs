@@ -121,6 +121,7 @@ impl Instance {
                 failed => return Ok(pending(failed.map(|_| None), head.tail)),
             };
             let is_deletion = draft.uses_reserve;
+            has_made_room |= is_deletion && draft.has_snapshot && may_block;
             if !draft.is_empty() {
                 if !has_made_room
                     && self

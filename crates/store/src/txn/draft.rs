@@ -50,6 +50,8 @@ pub(crate) struct Draft {
     pub(crate) gaps: Option<(TableId, &'static [u8])>,
     /// Whether it [frees space or repairs damage](super::Plan::use_reserve).
     pub(crate) uses_reserve: bool,
+    /// Whether its caller [holds a snapshot](super::Plan::note_snapshot).
+    pub(crate) has_snapshot: bool,
     /// Whether its transaction holds a [priority](super::Priority).
     pub(crate) has_priority: bool,
 }
@@ -103,6 +105,7 @@ impl Draft {
             sequence_min: Sequence::default(),
             gaps: None,
             uses_reserve: false,
+            has_snapshot: false,
             has_priority: false,
         }
     }

@@ -63,6 +63,12 @@ impl<'a> Plan<'a> {
         self.draft.uses_reserve = true;
     }
 
+    /// Declares that the caller holds a snapshot, and has [made room](crate::Database::make_room) before. A deletion then does not
+    /// make room again: with the freed pages pinned, that would spend the reserve which its commit needs.
+    pub const fn note_snapshot(&mut self) {
+        self.draft.has_snapshot = true;
+    }
+
     /// Declares that this transaction holds a priority, so that none delays it.
     pub fn use_priority(&mut self, priority: &super::Priority) {
         self.draft.has_priority = priority.is_held();
