@@ -145,10 +145,10 @@ pub fn all_match(
         Comparison::EqualAt(_) => return Ok(true),
         Comparison::Different => return Ok(false),
     };
-    let found = if compare(log, &snapshot, collection, since).unwrap_or(false) {
-        Comparison::EqualAt(now)
-    } else {
-        Comparison::Different
+    let found = match compare(log, &snapshot, collection, since) {
+        Ok(true) => Comparison::EqualAt(now),
+        Err(error) if since.is_some() && !error.is_damaged_data() => return Err(error),
+        _ => Comparison::Different,
     };
     let mut latest = collection.natural_id_comparison.lock();
     *latest = found.max(*latest);

@@ -380,7 +380,10 @@ impl ViewIndex {
         if self.is_ready(context) {
             return Ok(());
         }
-        user_code::may_wait_for(&self.name)?;
+        match user_code::may_wait_for(&self.name) {
+            Err(_) if self.is_complete() => return Ok(()), // The next caller checks it.
+            allowed => allowed?,
+        }
         let mut reporter = context.options.progress.reporter();
         let _flight = self.updates.begin(); // It ends before the reporter does.
         if self.needs_leader_check(context) {
