@@ -1,10 +1,9 @@
 //! Tests of steps and backups: a restored database runs exactly the steps that its documents have not passed.
 
 use bonsaidb_core::connection::{Connection, StorageConnection};
-use bonsaidb_core::schema::{Schema, SerializedCollection};
-use bonsaidb_core::transaction::Steps;
+use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
-use bonsaidb_local::{Database, IncrementalBackups, RestoreOptions, Storage};
+use bonsaidb_local::{Database, IncrementalBackups, RestoreOptions};
 use tempfile::TempDir;
 
 use super::steps::{Counting, Note, deferred, open, stored, visits};
@@ -71,8 +70,13 @@ fn each_point_in_time_has_the_record_of_its_documents() {
 }
 
 /// Regression: the restore deleted the database, and then refused the backup.
+#[cfg(feature = "shards")]
 #[test]
 fn a_backup_that_cannot_be_resharded_replaces_no_database() {
+    use bonsaidb_core::schema::Schema;
+    use bonsaidb_core::transaction::Steps;
+    use bonsaidb_local::Storage;
+
     #[derive(Schema)]
     #[schema(name = "notes", collections = [Note], steps = narrow)]
     struct Narrowing;
