@@ -50,6 +50,8 @@ pub(crate) struct DiskSpace {
     /// The bytes that the WAL has written since room was last made.
     logged_bytes: AtomicU64,
     is_full: AtomicBool,
+    /// Whether the reserve could not have been refilled at the opening. Its full size is then unknown.
+    was_opened_exhausted: bool,
     /// Whether a write has not fitted, and no deletions have freed ample space since.
     is_exhausted: AtomicBool,
     /// Whether the next writer has to make room.
@@ -71,6 +73,7 @@ impl DiskSpace {
             reserve_bytes: Mutex::new(0),
             logged_bytes: AtomicU64::new(0),
             is_full: is_full.into(),
+            was_opened_exhausted: free_bytes(&**folder) < RESERVE_BYTES_MIN,
             is_exhausted: is_full.into(),
             is_due: is_full.into(),
             deletions: AtomicU64::new(0),
@@ -232,6 +235,8 @@ impl DiskSpace {
         };
         let shared = *full_bytes - LAST_RESORT_BYTES;
         let kept = match purpose {
+            // A reopened reserve may have lent its half already, so it waits for a deletion.
+            LoanKind::Checkpoint if self.was_opened_exhausted && self.deletions() == 0 => bytes,
             LoanKind::Checkpoint => LAST_RESORT_BYTES + shared / 2,
             _ if self.deleting_databases.load(Relaxed) > 0 => 0,
             LoanKind::Deletion => LAST_RESORT_BYTES + RESERVE_BYTES_MAX.min(shared) / 4,

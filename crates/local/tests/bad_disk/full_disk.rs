@@ -103,6 +103,12 @@ fn a_deletion_by_filter_makes_room_only_before_its_snapshot() {
     fill_and_delete(10_021_000);
 }
 
+/// Regression: after a restart on a full disk, a checkpoint borrowed half of what was left. One run in three failed.
+#[test]
+fn a_reopened_reserve_is_kept_for_deletions() {
+    fill_and_delete(10_080_003);
+}
+
 fn fill_and_delete(seed: u64) {
     let (mut workload, mut disk) = (Workload::new(seed), FaultyFolder::new(seed));
     let capacity = (3 << 20) + workload.random.below(2 << 20);
