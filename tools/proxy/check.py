@@ -82,7 +82,7 @@ def check_cookie_login():
     headers, _ = request(200, "POST", "/api/login?cookie", ADA, page)
     cookie, *flags = headers["Set-Cookie"].split("; ")
     expect(cookie.split("=")[0], "__Host-bonsaidb")
-    expect({"Secure", "HttpOnly", "SameSite=Strict", "Path=/"} - set(flags), set())
+    expect({"Secure", "HttpOnly", "SameSite=Lax", "Path=/"} - set(flags), set())
     request(401, "GET", NOTES, headers=page)
     request(200, "GET", NOTES, headers={**page, "Cookie": cookie})
 

@@ -105,7 +105,7 @@ impl Request {
         found.map(|(_, value)| &**value)
     }
 
-    /// Whether `If-None-Match` lists this tag. A proxy that compresses makes tags weak.
+    /// Whether `If-None-Match` lists this tag. Compression makes tags weak.
     pub(crate) fn has_cached(&self, etag: &str) -> bool {
         let mut tags = self.header("if-none-match").unwrap_or_default().split(',');
         tags.any(|tag| tag.trim().trim_start_matches("W/") == etag)

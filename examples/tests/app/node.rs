@@ -138,8 +138,9 @@ impl Node {
     }
 
     fn try_send(&self, line: &str, headers: &[&str], body: &str) -> io::Result<Response> {
-        let mut text = String::new();
-        self.begin(line, headers, body)?.read_to_string(&mut text)?;
+        let mut bytes = Vec::new();
+        self.begin(line, headers, body)?.read_to_end(&mut bytes)?;
+        let text = String::from_utf8_lossy(&bytes);
         let (head, body) = text
             .split_once("\r\n\r\n")
             .ok_or(io::ErrorKind::UnexpectedEof)?;

@@ -202,6 +202,37 @@ fn a_new_page_of_the_same_length_and_time_is_sent() {
     }
 }
 
+/// Returns the status of a request for the rest of `data.json`.
+fn resume(node: &Node, etag: &str) -> u16 {
+    let headers = ["Range: bytes=9-", &format!("If-Range: {etag}")];
+    node.send("GET /data.json", &headers, "").status
+}
+
+#[test]
+fn the_download_of_a_changed_file_is_not_resumed() {
+    let node = Node::serving(probe());
+    let path = node.home.path().join("public/data.json");
+    // A large file is not hashed.
+    for bytes in [2_000, 17 << 20] {
+        fs::write(&path, vec![b' '; bytes]).unwrap();
+        let old = node.expect(200, "HEAD /data.json", &[], "");
+        assert_eq!(resume(&node, old.header("etag")), 206);
+        fs::write(&path, vec![b' '; bytes + 1]).unwrap();
+        assert_eq!(resume(&node, old.header("etag")), 200);
+    }
+}
+
+#[test]
+fn a_compressed_download_is_cached_but_not_resumed() {
+    let node = Node::serving(probe());
+    fs::write(node.home.path().join("public/data.json"), [b' '; 2_000]).unwrap();
+    let compressed = node.expect(200, "GET /data.json", &["Accept-Encoding: gzip"], "");
+    assert_eq!(compressed.header("content-encoding"), "gzip");
+    assert_eq!(resume(&node, compressed.header("etag")), 200);
+    let cached = format!("If-None-Match: {}", compressed.header("etag"));
+    node.expect(304, "GET /data.json", &[&cached], "");
+}
+
 #[cfg(unix)]
 #[test]
 fn sigterm_lets_a_request_finish() {

@@ -146,6 +146,8 @@ async fn from_folder(folder: &Path, head: &Parts) -> io::Result<Response> {
     if whole.status() != StatusCode::OK {
         return Ok(whole);
     } else if length > Some(HASHED_BYTES_MAX) {
+        let etag = whole.headers().get(header::ETAG);
+        apply_if_range(&mut head.headers, etag.map(HeaderValue::as_bytes));
         return serve(head).await;
     }
     let (mut chunks, mut hasher) = (whole.into_body().into_data_stream(), DefaultHasher::new());
@@ -153,30 +155,29 @@ async fn from_folder(folder: &Path, head: &Parts) -> io::Result<Response> {
         hasher.write(&chunk.map_err(io::Error::other)?);
     }
     let etag = format!("\"{:x}\"", hasher.finish());
-    let mut matches = |name| {
-        Some(
-            head.headers
-                .remove(name)?
-                .to_str()
-                .is_ok_and(|tags| tags.contains(&etag)),
-        )
-    };
-    let [is_cached, is_unchanged, _] = [
-        header::IF_NONE_MATCH,
-        header::IF_RANGE,
-        header::IF_MODIFIED_SINCE,
-    ]
-    .map(&mut matches);
-    if is_unchanged == Some(false) {
-        head.headers.remove(header::RANGE);
-    }
-    let mut file = if is_cached == Some(true) {
+    apply_if_range(&mut head.headers, Some(etag.as_bytes()));
+    head.headers.remove(header::IF_MODIFIED_SINCE);
+    let cached = head.headers.remove(header::IF_NONE_MATCH);
+    let mut file = if lists_tag(cached.as_ref(), &etag) {
         StatusCode::NOT_MODIFIED.into_response()
     } else {
         serve(head).await?
     };
     file.headers_mut().remove(header::LAST_MODIFIED);
     Ok(([(header::ETAG, etag)], file).into_response())
+}
+
+/// Asks for the whole file if `If-Range` has anything but its strong tag. `ServeDir` ignores that header.
+fn apply_if_range(request: &mut HeaderMap, etag: Option<&[u8]>) {
+    let known = request.remove(header::IF_RANGE);
+    if known.is_some_and(|known| Some(known.as_bytes()) != etag) {
+        request.remove(header::RANGE);
+    }
+}
+
+/// Whether an `If-None-Match` lists a tag, weak or strong.
+fn lists_tag(tags: Option<&HeaderValue>, etag: &str) -> bool {
+    tags.is_some_and(|tags| tags.to_str().is_ok_and(|tags| tags.contains(etag)))
 }
 
 fn is_public(path: &str) -> bool {
@@ -193,8 +194,7 @@ fn is_missing(error: &io::Error) -> bool {
 impl EmbeddedFile {
     fn respond(&self, path: &str, cached: Option<&HeaderValue>) -> Response {
         let etag = [(header::ETAG, self.etag.as_str())];
-        let cached = cached.and_then(|tags| tags.to_str().ok());
-        if cached.is_some_and(|tags| tags.contains(&self.etag)) {
+        if lists_tag(cached, &self.etag) {
             return (StatusCode::NOT_MODIFIED, etag).into_response();
         }
         let media_type = mime_guess::from_path(path).first_or_octet_stream();

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use bonsaidb_core::internal::boxed;
 use bonsaidb_local::internal::Limiter;
 use bonsaidb_server::internal::{ActivityFlag, BoxedStream, Principal, Protocol};
-use hyper::header::CONTENT_TYPE;
+use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE, ETAG, HeaderValue};
 use hyper::http::Extensions;
 use hyper::{Request, Response, Version};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
 use tokio::sync::{Semaphore, oneshot};
-use tower::service_fn;
+use tower::{ServiceExt, service_fn};
 use tower_http::compression::predicate::{Predicate, SizeAbove};
 use tower_http::compression::{Compression, CompressionLevel};
 
@@ -83,7 +83,8 @@ impl Http {
         });
         let service = Compression::new(service)
             .quality(CompressionLevel::Precise(2))
-            .compress_when(|_, _, _: &_, marks: &Extensions| marks.get::<Compress>().is_some());
+            .compress_when(|_, _, _: &_, marks: &Extensions| marks.get::<Compress>().is_some())
+            .map_response(weaken_etag);
         let builder = builder();
         let stream = TokioIo::new(WriteTimeout::new(stream, IDLE_TIMEOUT));
         let mut connection = std::pin::pin!(
@@ -149,6 +150,18 @@ fn is_compressible(response: &Response<HttpBody>) -> bool {
             .headers()
             .get(CONTENT_TYPE)
             .is_some_and(|kind| is_text(kind.as_bytes()))
+}
+
+/// Makes the tag of a compressed response weak (RFC 9110, 8.8.1). Otherwise a client could resume it with uncompressed bytes.
+fn weaken_etag<B>(mut response: Response<B>) -> Response<B> {
+    if response.headers().contains_key(CONTENT_ENCODING)
+        && let Some(tag) = response.headers_mut().get_mut(ETAG)
+        && !tag.as_bytes().starts_with(b"W/")
+        && let Ok(weak) = HeaderValue::from_bytes(&[b"W/", tag.as_bytes()].concat())
+    {
+        *tag = weak;
+    }
+    response
 }
 
 fn builder() -> auto::Builder<TokioExecutor> {
