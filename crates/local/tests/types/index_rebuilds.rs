@@ -6,7 +6,6 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bonsaidb_core::field::Fields;
 use bonsaidb_core::find::Findable;
-use bonsaidb_core::key::Key;
 use bonsaidb_core::key::time::TimestampAsSeconds;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_local::Database;
@@ -127,6 +126,7 @@ fn only_the_index_that_reads_a_type_changes_with_it() {
 }
 
 /// Returns the versions of an index, an expiry, a reference and a search, whose fields are declared by the same text.
+#[cfg(feature = "search")]
 macro_rules! fingerprints {
     ({ $($more:tt)* } $($item:item)*) => {{
         $($item)*
@@ -154,9 +154,12 @@ macro_rules! fingerprints {
     }};
 }
 
+#[cfg(feature = "search")]
 #[test]
 #[allow(clippy::unnecessary_wraps)]
 fn each_kind_of_index_has_the_types_of_its_fields() {
+    use bonsaidb_core::key::Key;
+
     let first = fingerprints!({}
         #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Key)]
         enum Size { Small, Large }

@@ -2,10 +2,7 @@
 //!
 //! Regression: after a rollback or a rename, the update of one field erased the values of another in all documents.
 
-use std::collections::BTreeMap;
-
 use bonsaidb_core::Error;
-use bonsaidb_core::access::Write;
 use bonsaidb_core::connection::{Connection, Session, SessionAuthentication, StorageConnection};
 use bonsaidb_core::document::{CollectionDocument, DocumentId};
 use bonsaidb_core::find::{Findable, UpdateFields};
@@ -303,7 +300,12 @@ fn a_captured_variant_is_kept_or_the_write_is_refused() {
 }
 
 #[test]
+#[cfg(feature = "access")]
 fn a_validator_keeps_unknown_fields_and_no_session_changes_them() {
+    use std::collections::BTreeMap;
+
+    use bonsaidb_core::access::Write;
+
     release!(Counted [validate = Self::validate] { notes: BTreeMap<u8, u8> });
     release!(Later { notes: BTreeMap<u8, u8>, tel: Option<u32> });
     impl Counted {

@@ -11,7 +11,9 @@ mod opaque_parts;
 mod opening;
 mod page_tokens;
 mod removed_paths;
+#[cfg(feature = "search")]
 mod renamed_collections;
+#[cfg(feature = "full")]
 mod restored_steps;
 #[cfg(feature = "full")]
 mod restored_types;

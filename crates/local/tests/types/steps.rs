@@ -7,12 +7,11 @@ use std::time::SystemTime;
 
 use bonsaidb_core::connection::{Connection, StorageConnection};
 use bonsaidb_core::find::{Findable, UpdateFields};
-use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_core::transaction::Steps;
 use bonsaidb_core::{Error, StepFailure};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
-use bonsaidb_local::{AsyncStorage, Database, SchemaChangeKind, Storage};
+use bonsaidb_local::{Database, SchemaChangeKind, Storage};
 use bonsaidb_testkit::process;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
@@ -374,8 +373,12 @@ fn racing_handles_commit_a_step_once() {
     });
 }
 
+#[cfg(feature = "async")]
 #[tokio::test]
 async fn only_the_failing_database_fails_and_a_session_learns_no_document() {
+    use bonsaidb_core::permissions::Permissions;
+    use bonsaidb_local::AsyncStorage;
+
     release!(Picky, |steps| steps
         .each::<Note>("picky", |_, _| Err("a secret".into())));
     let folder = stored(1);
@@ -407,6 +410,7 @@ async fn only_the_failing_database_fails_and_a_session_learns_no_document() {
     assert_eq!(storage.verify().await.unwrap().len(), 0);
 }
 
+#[cfg(feature = "shards")]
 #[test]
 fn each_runs_in_each_shard_and_reaches_no_other() {
     macro_rules! sharded {
