@@ -217,7 +217,11 @@ fn the_download_of_a_changed_file_is_not_resumed() {
         fs::write(&path, vec![b' '; bytes]).unwrap();
         let old = node.expect(200, "HEAD /data.json", &[], "");
         assert_eq!(resume(&node, old.header("etag")), 206);
+        let unchanged = format!("If-Match: {}", old.header("etag"));
+        node.expect(200, "HEAD /data.json", &[&unchanged], "");
+
         fs::write(&path, vec![b' '; bytes + 1]).unwrap();
+        node.expect(412, "HEAD /data.json", &[&unchanged], "");
         assert_eq!(resume(&node, old.header("etag")), 200);
     }
 }

@@ -156,6 +156,10 @@ async fn from_folder(folder: &Path, head: &Parts) -> io::Result<Response> {
     }
     let etag = format!("\"{:x}\"", hasher.finish());
     apply_if_range(&mut head.headers, Some(etag.as_bytes()));
+    let required = head.headers.get(header::IF_MATCH);
+    if lists_tag(required, &etag) && !lists_tag(required, &format!("W/{etag}")) {
+        head.headers.remove(header::IF_MATCH); // `ServeDir` would compare it with its own tag.
+    }
     head.headers.remove(header::IF_MODIFIED_SINCE);
     let cached = head.headers.remove(header::IF_NONE_MATCH);
     let mut file = if lists_tag(cached.as_ref(), &etag) {
@@ -175,7 +179,7 @@ fn apply_if_range(request: &mut HeaderMap, etag: Option<&[u8]>) {
     }
 }
 
-/// Whether an `If-None-Match` lists a tag, weak or strong.
+/// Whether a header lists a tag, weak or strong.
 fn lists_tag(tags: Option<&HeaderValue>, etag: &str) -> bool {
     tags.is_some_and(|tags| tags.to_str().is_ok_and(|tags| tags.contains(etag)))
 }

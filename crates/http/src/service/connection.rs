@@ -146,6 +146,7 @@ fn is_compressible(response: &Response<HttpBody>) -> bool {
             .any(|text| kind.starts_with(text.as_bytes()))
     };
     SizeAbove::new(1_024).should_compress(response)
+        && !response.headers().contains_key(CONTENT_ENCODING)
         && response
             .headers()
             .get(CONTENT_TYPE)
@@ -154,7 +155,8 @@ fn is_compressible(response: &Response<HttpBody>) -> bool {
 
 /// Makes the tag of a compressed response weak (RFC 9110, 8.8.1). Otherwise a client could resume it with uncompressed bytes.
 fn weaken_etag<B>(mut response: Response<B>) -> Response<B> {
-    if response.headers().contains_key(CONTENT_ENCODING)
+    if response.extensions().get::<Compress>().is_some()
+        && response.headers().contains_key(CONTENT_ENCODING)
         && let Some(tag) = response.headers_mut().get_mut(ETAG)
         && !tag.as_bytes().starts_with(b"W/")
         && let Ok(weak) = HeaderValue::from_bytes(&[b"W/", tag.as_bytes()].concat())
