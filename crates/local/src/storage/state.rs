@@ -56,12 +56,12 @@ impl StorageState {
         mut configuration: StorageConfiguration,
         #[cfg(feature = "shared")] sharing: Sharing,
     ) -> Result<Arc<Self>> {
-        let writes_to_disk = configuration.folder.is_none()
-            && !configuration.memory_only
-            && !configuration.read_only;
         let is_shared = configuration.is_shared();
         let locked = LockedFolder::new(&mut configuration, false)?;
         let (folder, path) = (Arc::clone(&locked.folder), locked.path.clone());
+        // A folder that injects faults may wrap the real one.
+        let is_on_disk = folder.locate("") == path;
+        let writes_to_disk = is_on_disk && !configuration.memory_only && !configuration.read_only;
         let record = || writes_to_disk.then(|| LockHolder::record(Arc::clone(&folder)));
         // After a failure, these files are removed before another process can have the folder.
         let _lock = locked.options.lock.clone();
