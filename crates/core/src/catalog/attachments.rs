@@ -40,6 +40,6 @@ pub(super) fn protect(schematic: &mut super::Schematic) {
         .flat_map(|one| [one.entries.clone(), one.chunks.clone()])
         .collect();
     for name in names {
-        schematic.policies.entry(name).or_default().rules = Some(super::rules::Rules::default());
+        schematic.define_rules(name, super::rules::Rules::default());
     }
 }

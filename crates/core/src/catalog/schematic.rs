@@ -43,6 +43,9 @@ pub struct Schematic {
     pub(super) other_types: OtherTypes,
     #[cfg(feature = "access")]
     pub(crate) policies: LiteMap<CollectionName, super::rules::Policy>,
+    /// Set by the first rules, so that a program without any links none of their code. That is a tenth of a page in a browser.
+    #[cfg(feature = "access")]
+    pub(super) finish_rules: Option<fn(&mut Self) -> Result<()>>,
 }
 
 impl Schematic {
@@ -62,11 +65,9 @@ impl Schematic {
         foreign_key::check(&schematic)?;
         schematic.renames = steps::resolve(&schematic)?;
         #[cfg(feature = "access")]
-        super::rules::check(&schematic)?;
-        #[cfg(feature = "access")]
-        super::rules::partition_searches(&mut schematic)?;
-        #[cfg(feature = "access")]
-        super::attachments::protect(&mut schematic);
+        if let Some(finish) = schematic.finish_rules {
+            finish(&mut schematic)?;
+        }
         for position in 0..schematic.foreign_keys.len() {
             schematic.share_index(position);
         }
@@ -319,6 +320,8 @@ impl Schematic {
             other_types: OtherTypes::default(),
             #[cfg(feature = "access")]
             policies: LiteMap::new(),
+            #[cfg(feature = "access")]
+            finish_rules: None,
         }
     }
 

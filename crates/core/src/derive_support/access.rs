@@ -59,11 +59,7 @@ type ReadKey<K> = fn(&[u8]) -> Result<K>;
 
 impl Declaration<'_> {
     pub fn rules(&mut self, rules: Rules) {
-        self.schema
-            .policies
-            .entry(self.collection.clone())
-            .or_default()
-            .rules = Some(rules);
+        self.schema.define_rules(self.collection.clone(), rules);
     }
 
     pub fn membership<K: for<'k> Key<'k> + 'static>(

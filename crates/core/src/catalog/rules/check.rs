@@ -8,7 +8,7 @@ use crate::value::names::CollectionName;
 use crate::{Error, Result};
 
 /// Fails for rules that do not fit their memberships, or with which users could give themselves access.
-pub(in crate::catalog) fn check(schematic: &Schematic) -> Result<()> {
+pub(super) fn check(schematic: &Schematic) -> Result<()> {
     for (collection, policy) in &schematic.policies {
         let Some(rules) = &policy.rules else {
             continue;

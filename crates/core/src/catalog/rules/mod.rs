@@ -7,7 +7,6 @@ pub mod partitions;
 use std::any::Any;
 use std::sync::Arc;
 
-pub(super) use self::check::check;
 use crate::Result;
 use crate::catalog::Schematic;
 use crate::expr::evaluate::Column;
@@ -196,6 +195,11 @@ pub(crate) struct Policy {
 
 #[doc(hidden)]
 impl Schematic {
+    pub(crate) fn define_rules(&mut self, collection: CollectionName, rules: Rules) {
+        self.policies.entry(collection).or_default().rules = Some(rules);
+        self.finish_rules = Some(finish);
+    }
+
     #[inline]
     pub fn rules(&self, collection: &CollectionName) -> Option<&Rules> {
         self.policies.get(collection)?.rules.as_ref()
@@ -207,6 +211,14 @@ impl Schematic {
     }
 }
 
+/// Checks the rules of a complete schema, and extends them to its searches and attachments.
+fn finish(schematic: &mut Schematic) -> Result<()> {
+    check::check(schematic)?;
+    partition_searches(schematic)?;
+    super::attachments::protect(schematic);
+    Ok(())
+}
+
 /// Whether an index is that of the scope of its collection's rules or memberships.
 pub(super) fn is_index_of_scope(schematic: &Schematic, index: &ViewName) -> bool {
     let of_rules = (schematic.rules(&index.collection)).and_then(Rules::anchor);
@@ -215,7 +227,7 @@ pub(super) fn is_index_of_scope(schematic: &Schematic, index: &ViewName) -> bool
 }
 
 /// Lets the rules replace `within` where the scope alone does not decide who reads. Their change then rebuilds the search index.
-pub(super) fn partition_searches(schematic: &mut Schematic) -> Result<()> {
+fn partition_searches(schematic: &mut Schematic) -> Result<()> {
     for (name, policy) in schematic.policies.clone() {
         if let Some(rules) = policy.rules.filter(|rules| !rules.is_read_by_scope())
             && let Some(search) = &mut schematic.collection_mut(&name)?.search

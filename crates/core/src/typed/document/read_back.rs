@@ -3,8 +3,7 @@
 //! A typed write returns the caller's contents under the new revision. If those are not the stored ones, the caller sees
 //! wrong values, and its next update overwrites the right ones without a conflict.
 
-use std::collections::BTreeMap;
-
+use bonsaidb_collections::LiteMap;
 use bonsaidb_macros::twin;
 
 use crate::catalog::other_types::typed_name;
@@ -60,12 +59,16 @@ pub(crate) async fn one_async<C: SerializedCollection>(
 /// Gives each revision the hash of the caller's contents, and returns the documents where it had another.
 fn invalidate_changed<C: SerializedCollection>(
     documents: &mut [CollectionDocument<C>],
-) -> BTreeMap<DocumentId, &mut CollectionDocument<C>> {
+) -> LiteMap<DocumentId, &mut CollectionDocument<C>> {
     let changed = documents.iter_mut().filter_map(|document| {
         let hash = Revision::new(&C::serialize(&document.contents).ok()?).sha256;
         let stored = std::mem::replace(&mut document.header.revision.sha256, hash);
         let id = DocumentId::try_from(&*document).ok()?;
         (stored != hash).then_some((id, document))
     });
-    changed.collect()
+    let mut by_id = LiteMap::new();
+    for (id, document) in changed {
+        by_id.insert(id, document);
+    }
+    by_id
 }

@@ -248,7 +248,7 @@ impl Display for KeyLayout {
             Self::Basic(kind @ (KeyKind::String | KeyKind::Bytes)) => write!(f, "{kind:?}"),
             Self::Basic(KeyKind::Signed) => f.write_str("VarInt<i128>"),
             Self::Basic(KeyKind::Unsigned) => f.write_str("VarInt<u128>"),
-            Self::Basic(kind) => f.write_str(&format!("{kind:?}").to_lowercase()),
+            Self::Basic(kind) => f.write_str(&format!("{kind:?}").to_ascii_lowercase()),
             Self::Option(value) => write!(f, "Option<{value}>"),
             Self::Result(ok, error) => write!(f, "Result<{ok}, {error}>"),
             Self::Composite(fields) => write_fields(fields, f),
@@ -277,7 +277,9 @@ impl Display for KeyLayout {
             }
             Self::Other(name) => f.write_str(name),
             Self::Descending(field) => write!(f, "Reverse<{}>", field.layout),
-            Self::F32 | Self::F64 | Self::Char => f.write_str(&format!("{self:?}").to_lowercase()),
+            Self::F32 | Self::F64 | Self::Char => {
+                f.write_str(&format!("{self:?}").to_ascii_lowercase())
+            }
             _ => {
                 write!(f, "{self:?}")
             }
