@@ -194,6 +194,7 @@ async fn required_verification_holds_for_every_transport() {
 }
 
 /// A restore of only the accounts made it unverified again, and its expiry deleted the posts.
+#[cfg(feature = "files")]
 #[tokio::test]
 async fn an_account_that_has_stored_documents_does_not_expire() {
     use bonsaidb_core::connection::AsyncLowLevelConnection;

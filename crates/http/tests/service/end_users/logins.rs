@@ -105,6 +105,7 @@ async fn the_console_has_its_own_cookie() {
     }
 }
 
+#[cfg(feature = "files")]
 #[tokio::test]
 async fn a_tab_opens_an_attachment_and_may_play_it() {
     let (site, ada, _) = Site::blog(super::blog::limits()).await;
