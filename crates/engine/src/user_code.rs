@@ -19,15 +19,23 @@ thread_local! {
     static IS_INSIDE: Cell<bool> = const { Cell::new(false) };
 }
 
+/// Resets [`IS_INSIDE`] when dropped. A statement after the call would copy its result, for each row of a scan.
+struct Restore(bool);
+
+impl Drop for Restore {
+    #[inline]
+    fn drop(&mut self) {
+        IS_INSIDE.set(self.0);
+    }
+}
+
 /// Calls `function`, and turns a panic into an error. `label` names the function in error messages.
 pub fn call<T, E: Into<core::Error>>(
     label: impl Display,
     function: impl FnOnce() -> Result<T, E>,
 ) -> Result<T> {
-    let outside = IS_INSIDE.replace(true);
-    let result = call_waiting(label, function);
-    IS_INSIDE.set(outside);
-    result
+    let _restore = Restore(IS_INSIDE.replace(true));
+    call_waiting(label, function)
 }
 
 /// Like [`call`], for code that may wait for a view, because no build waits for it.

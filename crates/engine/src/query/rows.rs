@@ -242,7 +242,8 @@ impl RowReader {
     }
 
     /// Returns whether a document is part of the result, and if so extracts its parts.
-    #[inline]
+    #[allow(clippy::inline_always)] // A scan calls it for each row.
+    #[inline(always)]
     pub fn read(
         &mut self,
         execution: &Execution<'_>,
@@ -333,7 +334,8 @@ impl RowReader {
         Ok(())
     }
 
-    #[inline]
+    #[allow(clippy::inline_always)] // A scan calls it for each row.
+    #[inline(always)]
     fn evaluate(
         &mut self,
         execution: &Execution<'_>,
