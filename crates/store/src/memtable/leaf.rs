@@ -1,7 +1,8 @@
 //! A leaf of a memtable's [index](super::sorted): the offsets of a few rows in the [arena](super::arena), in order.
 //!
 //! Beside each offset is the *head* of its key: the two bytes after those that the fences of the leaf share. Heads decide most
-//! comparisons, so a search seldom misses the CPU cache in the arena.
+//! comparisons, so a search seldom misses the CPU cache in the arena. For the same reason, a flag links a row to a newer version right
+//! before it, so a scan mostly reads one row of such a *version chain*.
 
 use std::cmp::Ordering;
 
@@ -15,23 +16,40 @@ const RUN_ROWS_MIN: usize = ROWS_MAX / 2;
 /// A key and a version. The rows *before* it have a smaller key, or that key and a later version.
 pub(super) type Position<'k> = (&'k [u8], u64);
 
-/// An offset in the upper 48 bits, and a head in the others.
+/// An offset in the upper 47 bits, the link, and a head.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Slot(u64);
 
 #[allow(clippy::cast_possible_truncation)] // The offset was a `usize`.
 impl Slot {
+    /// If set, the slot before it in the leaf, if any, has the same key. The converse need not hold.
+    const LINK: u64 = 1 << 16;
+
     fn new(offset: usize, head: u16) -> Self {
-        Self((offset as u64) << 16 | u64::from(head))
+        Self((offset as u64) << 17 | u64::from(head))
     }
 
     pub const fn offset(self) -> usize {
-        (self.0 >> 16) as usize
+        (self.0 >> 17) as usize
     }
 
     const fn head(self) -> u16 {
         self.0 as u16
     }
+
+    const fn is_linked(self) -> bool {
+        self.0 & Self::LINK != 0
+    }
+
+    const fn with_link(self, is_linked: bool) -> Self {
+        Self(self.0 & !Self::LINK | if is_linked { Self::LINK } else { 0 })
+    }
+}
+
+/// Splits adjacent slots of a leaf into version chains. A key may have several.
+#[inline]
+pub(super) fn chains(slots: &[Slot]) -> impl DoubleEndedIterator<Item = &[Slot]> {
+    slots.chunk_by(|_, next| next.is_linked())
 }
 
 /// The rows of a memtable, and the slots of all its leaves. Both are in one buffer each, so that their memory returns at once.
@@ -90,11 +108,15 @@ impl Leaf {
         if heap.blocks.is_empty() {
             heap.blocks = vec![[Slot(0); ROWS_MAX]];
         }
-        let block = &mut heap.blocks[self.block];
+        let (block, key_head) = (&mut heap.blocks[self.block], self.head(row.key));
         if at < self.len {
+            let next = block[at];
+            block[at] = next.with_link(
+                next.head() == key_head && heap.arena.split_key(next.offset()).0 == row.key,
+            );
             block.copy_within(at..self.len, at + 1);
         }
-        block[at] = Slot::new(heap.arena.push(row), self.head(row.key));
+        block[at] = Slot::new(heap.arena.push(row), key_head);
         self.len += 1;
         self.run = if at == self.run.0 {
             (at + 1, self.run.1 + 1)
@@ -131,7 +153,9 @@ impl Leaf {
         let exists = (row.key, row.version) == position;
         if exists {
             heap.arena.release(offset);
-            heap.blocks[self.block].copy_within(at + 1..self.len, at);
+            let block = &mut heap.blocks[self.block];
+            block.copy_within(at + 1..self.len, at);
+            block[at] = block[at].with_link(false);
             self.len -= 1;
         }
         exists
@@ -142,7 +166,7 @@ impl Leaf {
         if std::mem::replace(&mut self.shared, shared) != shared {
             for slot in &mut heap.blocks[self.block][..self.len] {
                 let (key, _) = heap.arena.split_key(slot.offset());
-                *slot = Slot::new(slot.offset(), self.head(key));
+                *slot = Slot::new(slot.offset(), self.head(key)).with_link(slot.is_linked());
             }
         }
     }

@@ -4,17 +4,18 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
+use std::iter::once;
 use std::ops::Bound;
 
 use super::arena::Row;
-use super::leaf::{Heap, Leaf, Position};
+use super::leaf::{Heap, Leaf, Position, Slot, chains};
 use crate::key::Key;
 use crate::rows::{Direction, common_prefix};
 
 /// The memory of a row in its leaf, with its share of the unused space and of the tree above.
 const SLOT_BYTES: usize = 15;
-/// The number of versions of a key from which a scan searches instead of stepping over them.
-const STEPPED_VERSIONS_MAX: usize = 12;
+/// The number of version chains of a key above which a scan searches instead of stepping over them.
+const STEPPED_CHAINS_MAX: usize = 8;
 
 /// An owned [`Position`].
 #[derive(Debug, PartialEq, Eq)]
@@ -125,24 +126,23 @@ impl SortedRows {
         }
     }
 
-    /// Returns the rows that are not before a position, ascending.
+    /// Returns the slots that are not before a position, leaf by leaf.
     #[inline]
-    fn rows_from(&self, position: Position<'_>) -> impl Iterator<Item = Row<'_>> + use<'_> {
+    fn slots_from(&self, position: Position<'_>) -> impl Iterator<Item = &[Slot]> + use<'_> {
         let (heap, later) = (&self.heap, self.leaves.range(Fence::new(position)..));
         let mut later = later.map(|(_, leaf)| leaf).chain([&self.last]);
         let leaf = later.next().unwrap_or(&self.last);
-        let slots = leaf.slots(heap)[leaf.count_before(heap, position)..].iter();
-        let slots = slots.chain(later.flat_map(|leaf| leaf.slots(heap)));
-        slots.map(|slot| heap.arena.row(slot.offset()))
+        let first = &leaf.slots(heap)[leaf.count_before(heap, position)..];
+        once(first).chain(later.map(|leaf| leaf.slots(heap)))
     }
 
-    /// Returns the rows before a position, or all of them, descending.
-    fn rows_before(
+    /// Returns the slots before a position, or all of them, leaf by leaf.
+    fn slots_before(
         &self,
         position: Option<Position<'_>>,
-    ) -> impl Iterator<Item = Row<'_>> + use<'_> {
+    ) -> impl DoubleEndedIterator<Item = &[Slot]> + use<'_> {
         let heap = &self.heap;
-        let (first, earlier) = match position {
+        let (last, earlier) = match position {
             None => (self.last.slots(heap), self.leaves.range(..)),
             Some(position) => {
                 let fence = Fence::new(position);
@@ -152,15 +152,19 @@ impl SortedRows {
                 (&leaf.slots(heap)[..count], self.leaves.range(..fence))
             }
         };
-        let slots = earlier.flat_map(|(_, leaf)| leaf.slots(heap)).chain(first);
-        slots.rev().map(|slot| heap.arena.row(slot.offset()))
+        earlier.map(|(_, leaf)| leaf.slots(heap)).chain(once(last))
+    }
+
+    #[inline]
+    fn row(&self, slot: Slot) -> Row<'_> {
+        self.heap.arena.row(slot.offset())
     }
 
     /// Returns the newest row with this key up to `version`.
     #[inline]
     pub fn find(&self, key: &[u8], version: u64) -> Option<Row<'_>> {
-        let found = self.rows_from((key, version)).next();
-        found.filter(|row| row.key == key)
+        let found = self.slots_from((key, version)).find_map(<[_]>::first)?;
+        Some(self.row(*found)).filter(|row| row.key == key)
     }
 
     /// Calls `each` with the keys from a bound on, and with their newest rows up to `version`, until it returns false.
@@ -180,7 +184,7 @@ impl SortedRows {
                         Bound::Excluded(key) => (key, 0),
                         Bound::Unbounded => (&[][..], u64::MAX),
                     };
-                    self.visit_keys(self.rows_from(position), version, each)
+                    self.visit_keys(self.slots_from(position).flat_map(chains), version, each)
                 }
                 (Direction::Descending, _) => {
                     let position = match start {
@@ -188,7 +192,8 @@ impl SortedRows {
                         Bound::Excluded(key) => Some((key, u64::MAX)),
                         Bound::Unbounded => None,
                     };
-                    self.visit_keys(self.rows_before(position), version, each)
+                    let chains = self.slots_before(position).flat_map(chains);
+                    self.visit_keys(chains.rev(), version, each)
                 }
             };
             let Some(key) = resumed else { return };
@@ -196,18 +201,26 @@ impl SortedRows {
         }
     }
 
-    /// Visits keys up to one with many versions, and returns that if the visit goes on.
+    /// Visits keys up to one with many version chains, and returns that if the visit goes on.
     fn visit_keys<'r>(
         &'r self,
-        mut rows: impl Iterator<Item = Row<'r>>,
+        chains: impl Iterator<Item = &'r [Slot]>,
         version: u64,
         each: &mut impl FnMut(&'r [u8], Option<Row<'r>>) -> bool,
     ) -> Option<&'r [u8]> {
+        // Each chain gives its newest row up to `version`, or else its oldest.
+        let mut rows = chains.map(|chain| match self.row(chain[0]) {
+            row if row.version <= version || chain.len() == 1 => row,
+            _ => {
+                let later = chain.partition_point(|slot| self.row(*slot).version > version);
+                self.row(chain[later.min(chain.len() - 1)])
+            }
+        });
         let mut next = rows.next();
         loop {
             let (key, mut newest, mut count) = (next?.key, None::<Row<'r>>, 0);
             while let Some(row) = next.filter(|row| count == 0 || row.key == key) {
-                if count == STEPPED_VERSIONS_MAX {
+                if count == STEPPED_CHAINS_MAX {
                     return each(key, self.find(key, version)).then_some(key);
                 }
                 if row.version <= version && newest.is_none_or(|other| other.version < row.version)
@@ -220,5 +233,27 @@ impl SortedRows {
                 return None;
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::memtable::arena::Value;
+
+    #[test]
+    fn versions_in_order_form_one_chain_in_each_leaf() {
+        let (mut rows, key, value) = (SortedRows::default(), b"key", Value::Tombstone);
+        for version in 1..500 {
+            rows.insert(once(Row {
+                key,
+                version,
+                value,
+            }));
+        }
+        assert_eq!(
+            rows.slots_before(None).flat_map(chains).count(),
+            rows.leaves.len() + 1
+        );
     }
 }

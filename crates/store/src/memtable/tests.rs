@@ -122,6 +122,55 @@ fn scans_agree_with_a_model_whatever_the_number_of_versions() {
 }
 
 #[test]
+fn scans_agree_with_a_model_after_rollbacks_and_versions_out_of_order() {
+    let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));
+    let mut model = std::collections::BTreeSet::new();
+    let mix = |step: u64| (step.pow(2).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32).to_le_bytes();
+    for step in 0..4_000 {
+        let [key, shift, version, ..] = mix(step);
+        let (key, version) = (key >> (2 + shift % 6), version.max(1));
+        if model.insert((key, version)) {
+            add(&memtable, &[key], version.into(), Some(&[version]));
+        }
+        let removed = match step % 50 {
+            0 => 0..=u8::MAX,
+            1..10 => version..=version,
+            _ => continue,
+        };
+        for version in removed.filter(|version| model.remove(&(key, *version))) {
+            memtable.undo(TABLE, &[key], version.into());
+        }
+        let visible = model.iter().copied().filter(|(_, of)| *of <= shift);
+        let expected = visible.collect::<std::collections::BTreeMap<_, _>>();
+        let scan = |direction| {
+            let rows = memtable.range(shift.into(), ALL_KEYS, direction);
+            rows.map(|row| (row.row_key()[4], row.value().unwrap()[0]))
+        };
+        assert!(scan(Direction::Ascending).eq(expected.clone()));
+        assert!(scan(Direction::Descending).eq(expected.into_iter().rev()));
+    }
+}
+
+#[test]
+fn a_version_chain_ends_with_its_leaf() {
+    let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));
+    add(&memtable, &[0], 1, None);
+    (1..=100_u8).for_each(|version| add(&memtable, &[1], version.into(), Some(&[version])));
+    for version in (1..=100).rev() {
+        let scan = |direction| display_key(&memtable, 100, direction);
+        assert_eq!(
+            scan(Direction::Ascending),
+            format!("0None 1Some({version})")
+        );
+        assert_eq!(
+            scan(Direction::Descending),
+            format!("1Some({version}) 0None")
+        );
+        memtable.undo(TABLE, &[1], version);
+    }
+}
+
+#[test]
 fn a_bloom_filter_built_during_inserts_contains_every_row() {
     let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));
     let keys = |thread: u32| (0..2_000_u32).map(move |n| (thread * 2_000 + n).to_be_bytes());
