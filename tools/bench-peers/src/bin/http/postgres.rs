@@ -68,6 +68,7 @@ fn serve(runtime: &Runtime, folder: &Path, _: Cell) -> Outcome<String> {
         }
     }
     let mut server = program("postgres")
+        .arg("--log_min_messages=panic") // Otherwise the end of each connection is logged between the results.
         .args(["-c", "listen_addresses=", "-c", "shared_buffers=1GB", "-k"])
         .arg(folder)
         .spawn()?;
