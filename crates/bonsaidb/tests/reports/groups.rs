@@ -170,3 +170,23 @@ fn groups_follow_all_prefixes_of_a_sort_key_before_a_computed_one() -> Result {
     );
     Ok(())
 }
+
+/// Regression: a sum of more than 38 digits was refused as "not a number".
+#[test]
+fn groups_compute_with_a_large_sum_of_quotients() -> Result {
+    let db = open()?;
+    for (member, paid) in [(1, 100_000_000_000_i64), (2, -100_000_000_000)] {
+        let paid = paid.into();
+        let large = Booking {
+            paid,
+            ..booking(member, 1)
+        };
+        large.push_into(&db)?;
+    }
+    let groups = || Booking::find(&db).group_by(|b| b.member.id());
+    let sorted = groups().order_by(|b| (sum((b.paid + 20) / 3) * 2).asc());
+    assert_eq!(sorted.keys()?, [2, 9, 1]);
+    let large = groups().having(|b| (sum((b.paid + 20) / 3) + 1).gt(100));
+    assert_eq!(large.keys()?, [1]);
+    Ok(())
+}

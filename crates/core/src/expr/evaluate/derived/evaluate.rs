@@ -54,7 +54,7 @@ impl Row<'_> {
                 other => column.value_of(other)?,
             },
         };
-        Numeric::of(&value).map_err(|fault| fault.of(column))
+        Numeric::of_truncated(&value).map_err(|fault| fault.of(column))
     }
 
     pub(in crate::expr::evaluate) fn compare_numbers(

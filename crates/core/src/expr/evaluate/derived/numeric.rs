@@ -12,6 +12,8 @@ use crate::value::serialization::Value;
 
 /// The most decimal places.
 const PLACES_MAX: u32 = 28;
+/// The most digits that always fit into an `i128`.
+const DIGITS_MAX: usize = 38;
 
 /// A number to compute with.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -124,6 +126,22 @@ impl Numeric {
             Value::Text(text) => Self::parse(text.as_bytes()).ok_or(NO_NUMBER)?,
             _ => return Err(NO_NUMBER),
         }))
+    }
+
+    /// Like [`Self::of`], but a decimal loses the places that do not fit into 128 bits. An exact sum can have such.
+    pub(super) fn of_truncated(value: &Value) -> Result<Option<Self>, Fault> {
+        Self::of(value).or_else(|fault| {
+            let text = value.as_str().map(str::as_bytes);
+            let parts = text.and_then(|text| text.split_at_checked(DIGITS_MAX + 1));
+            match parts {
+                Some((kept, rest))
+                    if kept.contains(&b'.') && rest.iter().all(u8::is_ascii_digit) =>
+                {
+                    Self::parse(kept).map(Some).ok_or(fault)
+                }
+                _ => Err(fault),
+            }
+        })
     }
 
     /// Parses a decimal such as `-12.50`.
