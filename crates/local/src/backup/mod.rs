@@ -79,9 +79,9 @@ impl Storage {
     /// again, so open its handles afterwards. A concurrent write to it either fails, or makes the restore fail. After an
     /// interruption, repeat the call on any node, or [abandon](Self::abandon_restores) it.
     ///
-    /// The program can keep running while a database is replaced. Outside a cluster, its handles, subscribers and live
-    /// queries then continue with the restored data. If an incomplete backup has only an earlier state of a database,
-    /// that never replaces an existing one: delete the database first.
+    /// The program can keep running while a database is replaced. Its handles, subscribers and live queries then continue
+    /// with the restored data. If an incomplete backup has only an earlier state of a database, that never replaces an
+    /// existing one: delete the database first.
     ///
     /// # Errors
     ///
