@@ -2,5 +2,5 @@
 
 mod crashes;
 mod generic;
+mod interference;
 mod large_file;
-mod lost_responses;

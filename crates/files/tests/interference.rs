@@ -1,4 +1,4 @@
-//! Tests of buffered appends that fail, with a known or an unknown outcome.
+//! Tests of changes whose requests fail with a known or an unknown outcome, or are overtaken by another writer.
 
 use std::io::Write;
 use std::sync::{Arc, Mutex};
@@ -9,9 +9,11 @@ use bonsaidb_core::internal::request::{Request, Response, Service, StorageReques
 use bonsaidb_core::internal::typed::handle::{DatabaseHandle, StorageHandle};
 use bonsaidb_core::schema::{Schema, Schematic};
 use bonsaidb_core::{Error, Result, networking};
-use bonsaidb_files::{BonsaiFiles, FileConfig, FilesSchema};
+use bonsaidb_files::{BonsaiFiles, FileConfig, FilesSchema, Truncate};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+
+type Rival = Box<dyn FnOnce() + Send>;
 
 /// A connection whose next write can fail. It is its own storage.
 #[derive(Clone)]
@@ -20,13 +22,31 @@ struct Flaky {
     error: Arc<Mutex<Option<Error>>>,
     /// Whether the failing write commits.
     commits: bool,
+    /// Runs after the next request.
+    rival: Arc<Mutex<Option<Rival>>>,
+}
+
+impl Flaky {
+    fn open(commits: bool) -> Self {
+        let configuration = StorageConfiguration::default().memory_only();
+        Self {
+            database: Database::open::<FilesSchema>(configuration).unwrap(),
+            error: Arc::default(),
+            commits,
+            rival: Arc::default(),
+        }
+    }
 }
 
 impl Service for Flaky {
     fn call(&self, request: Request) -> Result<Response> {
         let is_write = matches!(request, Request::Write(_));
         let Some(error) = self.error.lock().unwrap().take_if(|_| is_write) else {
-            return Service::call(&self.database, request);
+            let response = Service::call(&self.database, request);
+            if let Some(rival) = self.rival.lock().unwrap().take() {
+                rival();
+            }
+            return response;
         };
         if self.commits {
             Service::call(&self.database, request)?;
@@ -81,13 +101,7 @@ impl StorageHandle for Flaky {
 
 /// Fails a flush, flushes again, and drops the writer. The file must then have the bytes once.
 fn flush_twice(error: Error, commits: bool) -> std::io::Result<()> {
-    let folder = tempfile::tempdir().unwrap();
-    let configuration = StorageConfiguration::new(folder.path());
-    let db = Flaky {
-        database: Database::open::<FilesSchema>(configuration).unwrap(),
-        error: Arc::default(),
-        commits,
-    };
+    let db = Flaky::open(commits);
     let mut file = BonsaiFiles::build("log").create(&db).unwrap();
     let mut writer = file.append_buffered();
     writer.write_all(b"once").unwrap();
@@ -110,4 +124,21 @@ fn a_buffer_is_not_appended_again_after_an_unknown_outcome() {
     }
     let unsent = Error::Networking(networking::Error::ConnectTimeout);
     flush_twice(unsent, false).unwrap();
+}
+
+/// Regression: a truncation failed if another one removed the blocks that it was searching.
+#[test]
+fn a_truncation_that_another_one_overtakes_starts_again() {
+    const BLOCK: usize = BonsaiFiles::BLOCK_SIZE;
+    for from in [Truncate::RemovingStart, Truncate::RemovingEnd] {
+        let (db, bytes) = (Flaky::open(false), vec![7; 6 * BLOCK]);
+        let file = BonsaiFiles::build("log").contents(&bytes);
+        let mut file = file.create(&db).unwrap();
+        let same = BonsaiFiles::load("log", &db.database).unwrap().unwrap();
+        let rival = move || same.truncate(BLOCK as u64, from).unwrap();
+        *db.rival.lock().unwrap() = Some(Box::new(rival));
+        file.truncate(3 * BLOCK as u64, from).unwrap();
+        assert!(db.rival.lock().unwrap().is_none());
+        assert_eq!(file.len().unwrap(), BLOCK as u64);
+    }
 }
