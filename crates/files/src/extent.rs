@@ -61,6 +61,11 @@ impl Extent {
         (!self.is_empty()).then_some(self.appended_at)
     }
 
+    /// Returns whether it still has all blocks of an earlier extent of its file.
+    pub fn continues(&self, earlier: &Self) -> bool {
+        (self.first, self.generation) == (earlier.first, earlier.generation)
+    }
+
     /// Returns the extent without the blocks from `end` on.
     pub fn ending_at(self, end: Boundary) -> Self {
         // If nothing is left, the numbers restart.

@@ -93,44 +93,58 @@ impl<D: AsyncConnection, Config: FileLayout> StoredFile<'_, AsyncMode<D>, Config
     /// Removes whole blocks at one end, while at least `new_length` bytes remain.
     pub async fn truncate(&self, new_length: u64, from: Truncate) -> Result<()> {
         while let Some(stored) = self.extent().await? {
-            let extent = stored.extent;
-            if new_length >= extent.len() {
-                break;
-            }
-            let cut = match from {
-                Truncate::RemovingStart if new_length == 0 => extent.next,
-                Truncate::RemovingEnd if new_length == 0 => extent.first,
-                Truncate::RemovingStart => {
-                    let kept = extent.next.offset - new_length;
-                    self.find(&extent, kept).await?.start
+            match self.next_cut(&stored.extent, new_length, from).await {
+                Ok(Some(cut)) => self.remove(stored, cut, from).await?,
+                Ok(None) => break,
+                // Blocks may be missing because a concurrent change has removed them.
+                Err(error) => {
+                    let current = self.extent().await?;
+                    if current.is_some_and(|current| current.extent.continues(&stored.extent)) {
+                        return Err(error);
+                    }
                 }
-                Truncate::RemovingEnd => {
-                    let kept = extent.first.offset + new_length - 1;
-                    self.find(&extent, kept).await?.end()
-                }
-            };
-            let (first, next) = (extent.first.number, extent.next.number);
-            let (batch_limit, removed) = match from {
-                Truncate::RemovingStart => (
-                    first.saturating_add(REMOVALS_PER_TRANSACTION),
-                    first..cut.number,
-                ),
-                Truncate::RemovingEnd => (
-                    next.saturating_sub(REMOVALS_PER_TRANSACTION),
-                    cut.number..next,
-                ),
-            };
-            if removed.is_empty() {
-                break;
             }
-            let cut = if removed.contains(&batch_limit) {
-                self.block(batch_limit).await?.start
-            } else {
-                cut
-            };
-            self.remove(stored, cut, from).await?;
         }
         Ok(())
+    }
+
+    /// Returns the boundary up to which the next transaction of a truncation removes blocks, unless none is left to remove.
+    async fn next_cut(
+        &self,
+        extent: &Extent,
+        new_length: u64,
+        from: Truncate,
+    ) -> Result<Option<Boundary>> {
+        if new_length >= extent.len() {
+            return Ok(None);
+        }
+        let cut = match from {
+            Truncate::RemovingStart if new_length == 0 => extent.next,
+            Truncate::RemovingEnd if new_length == 0 => extent.first,
+            Truncate::RemovingStart => {
+                let kept = extent.next.offset - new_length;
+                self.find(extent, kept).await?.start
+            }
+            Truncate::RemovingEnd => {
+                let kept = extent.first.offset + new_length - 1;
+                self.find(extent, kept).await?.end()
+            }
+        };
+        let (first, next) = (extent.first.number, extent.next.number);
+        let (batch_limit, removed) = match from {
+            Truncate::RemovingStart => (
+                first.saturating_add(REMOVALS_PER_TRANSACTION),
+                first..cut.number,
+            ),
+            Truncate::RemovingEnd => (
+                next.saturating_sub(REMOVALS_PER_TRANSACTION),
+                cut.number..next,
+            ),
+        };
+        if removed.contains(&batch_limit) {
+            return Ok(Some(self.block(batch_limit).await?.start));
+        }
+        Ok((!removed.is_empty()).then_some(cut))
     }
 
     /// Removes the blocks on one side of `cut`, unless the file was changed meanwhile.
