@@ -8,7 +8,7 @@ use bonsaidb_core::internal::request::page::{Pages, Selection};
 use bonsaidb_core::internal::request::{Request, Response, Service, StorageRequest};
 use bonsaidb_core::internal::typed::handle::{DatabaseHandle, StorageHandle};
 use bonsaidb_core::schema::{Schema, Schematic};
-use bonsaidb_core::{Error, Result, networking};
+use bonsaidb_core::{Error, Result, StorageErrorKind, networking};
 use bonsaidb_files::{BonsaiFiles, FileConfig, FilesSchema, Truncate};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
@@ -119,6 +119,13 @@ fn a_buffer_is_not_appended_again_after_an_unknown_outcome() {
         Error::Unavailable("no leader".to_owned()),
         Error::Networking(networking::Error::RequestTimeout),
         Error::Networking(networking::Error::Disconnected),
+        Error::Networking(networking::Error::UnexpectedResponse("a page".to_owned())),
+        Error::protocol("the response is malformed"),
+        Error::internal("a task panicked"),
+        Error::Storage {
+            kind: StorageErrorKind::Io,
+            message: "the sync failed".to_owned(),
+        },
     ] {
         flush_twice(lost, true).unwrap_err();
     }

@@ -5,8 +5,9 @@ mod asynchronous;
 
 use std::io::{self, Write};
 
+use bonsaidb_core::StorageErrorKind::Io;
 use bonsaidb_core::connection::Connection;
-use bonsaidb_core::networking::Error::{Disconnected, RequestTimeout};
+use bonsaidb_core::networking::Error::{Disconnected, RequestTimeout, UnexpectedResponse};
 use bonsaidb_core::{Error, Result};
 
 #[cfg(feature = "async")]
@@ -55,7 +56,11 @@ impl WriteBuffer {
     fn record(&mut self, appended: Result<()>) -> io::Result<()> {
         self.is_poisoned = matches!(
             appended,
-            Err(Error::Unavailable(_) | Error::Networking(Disconnected | RequestTimeout))
+            Err(Error::Unavailable(_)
+                | Error::Networking(Disconnected | RequestTimeout | UnexpectedResponse(_))
+                | Error::Protocol(_)
+                | Error::Internal(_)
+                | Error::Storage { kind: Io, .. })
         );
         if appended.is_ok() || self.is_poisoned {
             self.bytes.clear();
@@ -82,7 +87,7 @@ impl WriteBuffer {
 /// A buffered writer that appends to a file. The [buffer size](Self::set_buffer_size) defaults to 1 MiB.
 ///
 /// Each full buffer is appended in one transaction, so a crash leaves a prefix of the written bytes.
-/// After an append with an unknown outcome, such as a timeout, all further writes and flushes fail.
+/// After an append with an unknown outcome, such as a timeout or a failed sync, all further writes and flushes fail.
 ///
 /// Dropping it appends the rest, but ignores errors: call [`flush`](Write::flush) first.
 ///
