@@ -3,17 +3,18 @@
 use bonsaidb_core::internal::request::{Request, Response};
 use bonsaidb_core::{Error, serialization};
 use bonsaidb_local::internal::{Presence, SnapshotInfo};
-use bonsaidb_testkit::messages::Messages;
 
 use crate::backup_protocol::Batch;
 use crate::catalog::BootstrapConfig;
+use crate::lease_duration::LeaseDuration;
 use crate::mesh::StreamKind;
 use crate::node_file::NodeState;
 use crate::peers::Heartbeat;
+use crate::placement::{NodeRecord, Placement, Settings};
 use crate::protocol::{JoinRequest, JoinResponse, PeerRequest};
 use crate::roster::RosterDelta;
 use crate::route::ReadOutput;
-use crate::{NodeStatus, ProtocolVersions, raft};
+use crate::{Mode, NodeStatus, ProtocolVersions, raft};
 
 #[test]
 fn all_messages_keep_their_golden_layout() {
@@ -35,8 +36,9 @@ fn all_messages_keep_their_golden_layout() {
 #[test]
 fn the_stored_state_keeps_its_golden_layout() {
     let name = format!("node-state-{}", bonsaidb_store::FORMAT);
-    Messages::default()
+    raft::stored_state()
         .with::<NodeState>()
         .with::<BootstrapConfig>()
+        .with::<(Mode, Settings, LeaseDuration, NodeRecord, Placement)>()
         .assert_golden(env!("CARGO_MANIFEST_DIR"), &name);
 }

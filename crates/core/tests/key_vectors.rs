@@ -3,7 +3,10 @@
 #![allow(deprecated)]
 
 use std::borrow::Cow;
+use std::cmp::Reverse;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::num::{NonZeroI8, NonZeroIsize, NonZeroU16, NonZeroUsize};
+use std::path::PathBuf;
 use std::time::{Duration, UNIX_EPOCH};
 
 use bonsaidb_core::arc_bytes::ArcBytes;
@@ -183,6 +186,33 @@ fn plain_values() {
     assert_bytes(&SensitiveBytes(Bytes::from([0, 1])), "00 01");
     let borrowed = MaybeOwned::<'_, String, str>::Borrowed("hi");
     assert_eq!(encode(&borrowed), b"hi");
+}
+
+#[test]
+fn floats_and_characters() {
+    assert_bytes(&1.5_f64, "bf f8 00 00 00 00 00 00");
+    assert_bytes(&-1.5_f32, "40 3f ff ff");
+    assert_bytes(&'é', "00 00 00 e9");
+}
+
+#[test]
+fn addresses_and_paths() {
+    let (v4, v6) = (Ipv4Addr::new(10, 0, 0, 1), Ipv6Addr::LOCALHOST);
+    assert_bytes(&v4, "0a 00 00 01");
+    assert_bytes(&v6, &format!("{}01", "00 ".repeat(15)));
+    assert_bytes(
+        &IpAddr::V4(v4),
+        &format!("04{} 0a 00 00 01", " 00".repeat(12)),
+    );
+    assert_bytes(&IpAddr::V6(v6), &format!("06{} 01", " 00".repeat(15)));
+    assert_bytes(&PathBuf::from("/a/bc"), "08 0b 61 00 0b 62 63 00");
+    assert_bytes(&PathBuf::from("./../a"), "09 0a 0b 61 00");
+}
+
+#[test]
+fn reversed_keys() {
+    assert_bytes(&Reverse(1_u16), "ff fe");
+    assert_bytes(&Reverse(text("a\0")), "9e fe fe ff");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Golden-file tests of an encrypted server: its folder after a crash, its backups, and the folder
 //! of a cluster node. They cover the features that the golden files of the inner crates lack.
 
+mod crashed_node;
 mod library;
 mod site;
 
@@ -29,6 +30,8 @@ use crate::preview::backups::{
     check_accounts, check_constraints, check_documents, check_keys_and_files,
 };
 use crate::preview::schema::{self, Library, Loan, Visit};
+
+const DATABASES: [&str; 3] = ["_admin", "site", "town"];
 
 #[test]
 fn stored_folders_and_backups_are_read_and_continued() {
@@ -62,9 +65,9 @@ async fn open(root: &Path, name: &str) -> Result<(Server, Storage)> {
 }
 
 /// Lists the tables of index entries. Their names have a generation, which a rebuild raises.
-fn index_tables(storage: &Storage) -> Result<String> {
+fn index_tables(storage: &Storage, databases: &[&str]) -> Result<String> {
     let mut names = Vec::new();
-    for database in ["_admin", "site", "town"] {
+    for database in databases {
         let snapshot = StorageFiles(storage)
             .store()
             .database(database)?
@@ -73,6 +76,16 @@ fn index_tables(storage: &Storage) -> Result<String> {
     }
     names.retain(|name| name.starts_with("entries/"));
     Ok(names.join("\n"))
+}
+
+fn assert_not_rebuilt(root: &Path, tables: &str) -> Result<()> {
+    for stored in fs::read_to_string(root.join("indexes"))?.lines() {
+        assert!(
+            tables.lines().any(|name| name == stored),
+            "{stored} was rebuilt"
+        );
+    }
+    Ok(())
 }
 
 async fn make() -> Result<Vec<u8>> {
@@ -95,7 +108,7 @@ async fn make() -> Result<Vec<u8>> {
     check_documents(&town); // Builds the lazy indexes.
     IncrementalBackups::new(&storage, root.join("incremental")).add()?;
     storage.backup(&root.join("full"))?;
-    fs::write(root.join("indexes"), index_tables(&storage)?)?;
+    fs::write(root.join("indexes"), index_tables(&storage, &DATABASES)?)?;
     copy_folder(&root.join("source"), &root.join("crashed"))?;
     server.close().await?;
     fs::remove_dir_all(root.join("source"))?;
@@ -142,13 +155,7 @@ async fn check_crashed(root: &Path) -> Result<()> {
 
     let (server, storage) = open(root, "crashed").await?;
     check_and_use(&server, &storage, root).await?;
-    let tables = index_tables(&storage)?;
-    for stored in fs::read_to_string(root.join("indexes"))?.lines() {
-        assert!(
-            tables.lines().any(|name| name == stored),
-            "{stored} was rebuilt"
-        );
-    }
+    assert_not_rebuilt(root, &index_tables(&storage, &DATABASES)?)?;
     Ok(server.close().await?)
 }
 

@@ -93,7 +93,7 @@ pub(crate) struct LogStore {
 
 /// Raft's persistent state apart from the log.
 #[derive(Serialize, Deserialize)]
-struct HardState {
+pub(super) struct HardState {
     /// The group id, since a deleted database's name can be reused.
     group: u64,
     vote: Option<StoredVote>,

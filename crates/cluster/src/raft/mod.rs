@@ -171,3 +171,9 @@ pub(crate) fn messages() -> bonsaidb_testkit::messages::Messages {
         .with::<(network::TransferResult, snapshot::SnapshotHeader)>()
         .with::<StoredConfig>()
 }
+
+/// Lists what Raft stores in the WAL, for the golden test.
+#[cfg(test)]
+pub(crate) fn stored_state() -> bonsaidb_testkit::messages::Messages {
+    bonsaidb_testkit::messages::Messages::default().with::<(log_store::HardState, StoredConfig)>()
+}
