@@ -1,6 +1,7 @@
 //! The merge of a write with the stored document, for seeded edits by an older type, with and without its description.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::mem::swap;
 
 use bonsaidb_core::document::{CollectionHeader, DocumentId, Revision};
 use bonsaidb_core::internal::catalog::keep::{Keeper, Merged, is_same};
@@ -243,4 +244,87 @@ fn a_typed_operation_looks_raw_until_it_is_applied_and_passes_nothing_on() {
         };
         assert!(matches!(applied(by_hand), Command::Overwrite { .. }));
     }
+}
+
+/// Returns the paths that the older type loses by an edit: by itself, by its description, and in a closure.
+fn lost_by(stored: &new::Thing, edit: impl Fn(&mut old::Thing)) -> Vec<String> {
+    let schematics = [old::Thing::schematic(), new::Thing::schematic()].map(Result::unwrap);
+    let [old, new] = schematics.each_ref().map(|one| {
+        let definition = one.collection(&old::Thing::collection_name()).unwrap();
+        definition.document_type()
+    });
+    let mut thing = convert(stored);
+    edit(&mut thing);
+    let (stored, after) = (to_vec(stored).unwrap(), to_vec(&thing).unwrap());
+    let (closure, others) = (Keeper::new(old, &round_trip::<old::Thing>), [&new.contents]);
+    let server = Keeper::new(old, &round_trip::<new::Thing>).beside(&others);
+    let keeper = closure.beside(&others);
+    let lost = keeper.replace(&stored, after.clone()).lost;
+    let lent = closure.draft(&stored, Edited::to(after.clone()));
+    for merged in [
+        keeper.replace(&stored, lent.clone()),
+        server.replace_by_description(&stored, lent),
+        server.replace_by_description(&stored, after),
+    ] {
+        assert_eq!(merged.lost, lost);
+    }
+    lost
+}
+
+/// Regression: the moved struct lost its unknown field, or got that of another one.
+#[test]
+fn a_struct_that_moves_loses_its_unknown_field() {
+    let stored = thing(&mut Random(1));
+    let lost = |edit: &dyn Fn(&mut old::Thing)| lost_by(&stored, edit).join(" ");
+    let move_entry = |thing: &mut old::Thing, change| {
+        let mut part = thing.map.remove(&1).unwrap();
+        part.number += change;
+        thing.map.insert(9, part);
+    };
+    assert_eq!(lost(&|t| move_entry(t, 0)), "map.added");
+    assert_eq!(lost(&|t| move_entry(t, 100)), "map.added");
+    assert_eq!(lost(&|t| t.list.extend(t.one.take())), "one.added");
+    assert_eq!(lost(&|t| t.one = t.list.pop()), "list.added");
+    assert_eq!(lost(&|t| _ = t.set.insert(t.list.remove(0))), "list.added");
+    let exchange = |t: &mut old::Thing| swap(t.one.as_mut().unwrap(), t.map.get_mut(&1).unwrap());
+    assert_eq!(lost(&exchange), "map.added one.added");
+    let into_variant = |t: &mut old::Thing| t.shape = old::Shape::Square(t.list.remove(0));
+    assert_eq!(lost(&into_variant), "list.added");
+
+    let no_list = new::Thing {
+        list: Vec::new(),
+        ..stored.clone()
+    };
+    let lost_to_list = lost_by(&no_list, |t| t.list.extend(t.one.take()));
+    assert_eq!(lost_to_list, ["one.added"]);
+
+    // None of these moves a struct.
+    assert_eq!(lost(&|t| t.list.extend(t.one.clone())), "");
+    assert_eq!(lost(&|t| t.list.push(t.list[0].clone())), "");
+    assert_eq!(lost(&|t| (t.one, t.letter) = (None, 'z')), "");
+    let change_and_add = |t: &mut old::Thing| {
+        t.map.get_mut(&1).unwrap().number = -1;
+        t.list.push(old::Part::default());
+    };
+    assert_eq!(lost(&change_and_add), "");
+    let square = |t: &mut old::Thing| {
+        let (old::Shape::Round(part) | old::Shape::Square(part)) = t.shape.clone();
+        t.shape = old::Shape::Square(part);
+    };
+    assert_eq!(lost(&square), "", "the fields of a variant end with it");
+}
+
+/// Regression: the remaining element got the unknown field of the removed one.
+#[test]
+fn nothing_tells_which_of_two_equal_elements_was_removed() {
+    let mut stored = thing(&mut Random(1));
+    let mut remove_first = |parts: [(i32, u32); 3]| {
+        stored.list = parts
+            .map(|(number, added)| new::Part { number, added })
+            .into();
+        lost_by(&stored, |thing| _ = thing.list.remove(0)).join(" ")
+    };
+    assert_eq!(remove_first([(-1, 10), (-2, 20), (-1, 30)]), "list.added");
+    assert_eq!(remove_first([(-1, 10), (-2, 20), (-1, 10)]), "");
+    assert_eq!(remove_first([(-2, 20), (-1, 10), (-1, 30)]), "");
 }

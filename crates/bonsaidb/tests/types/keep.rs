@@ -8,7 +8,7 @@ use bonsaidb::core::schema::{Collection, SerializedCollection};
 use bonsaidb::core::transaction::Transact;
 use serde::{Deserialize, Serialize};
 
-use super::programs::{Nodes, Served, refused};
+use super::programs::{Nodes, Served, open, refused};
 
 macro_rules! release {
     ($name:ident $([$option:ident])? { $($field:tt)* }) => {
@@ -119,4 +119,46 @@ fn an_old_server_does_not_drop_a_new_field_of_an_element() {
     let mut note = Before::get(&1, &old).unwrap().unwrap();
     note.contents.items[0].count = 2;
     refused("items.color", note.update(&old));
+}
+
+#[test]
+fn an_older_program_does_not_move_a_struct_with_a_new_field() {
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    struct Line {
+        count: u32,
+    }
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    struct Priced {
+        count: u32,
+        #[serde(default)]
+        price: u32,
+    }
+    release!(Before { open: Vec<Line>, done: Vec<Line> });
+    release!(After { open: Vec<Priced>, done: Vec<Priced> });
+
+    fn check(old: &impl Connection) {
+        let finish = |note: &mut Before| note.done.append(&mut note.open);
+        let mut note = Before::get(&1, old).unwrap().unwrap();
+        finish(&mut note.contents);
+        refused("open.price", note.update(old));
+        refused(
+            "open.price",
+            old.transact(|tx| tx.get_mut::<Before>(&1).map(finish)),
+        );
+        old.transact(|tx| tx.get_mut::<Before>(&1).map(|note| note.open.clear()))
+            .unwrap();
+    }
+    let note = || After {
+        open: vec![Priced { count: 1, price: 3 }],
+        ..After::default()
+    };
+
+    for server in [Served::with::<Before>(), Served::with::<After>()] {
+        note().insert_into(&1, &server.client::<After>()).unwrap();
+        check(&server.client::<Before>());
+    }
+    let folder = tempfile::tempdir().unwrap();
+    drop(open::<Before>(&folder));
+    note().insert_into(&1, &open::<After>(&folder)).unwrap();
+    check(&open::<Before>(&folder));
 }

@@ -250,7 +250,7 @@ impl CollectionDefinition {
     pub fn keep_edit(&self, stored: &[u8], edited: Edited) -> Vec<u8> {
         let round_trip = |contents: &[u8]| self.reencode(contents);
         let keeper = Keeper::new(self.document_type(), &round_trip);
-        keeper.update(stored, edited).contents
+        keeper.draft(stored, edited)
     }
 
     /// Returns contents as the engine stores them under `id`: with that id in the field with `#[generated_id]`, if there is one.

@@ -1,6 +1,6 @@
 //! Hashes of values, by which a merge compares them in linear time. Their key is random, so no input can be made to collide.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, Hash, RandomState};
 use std::sync::LazyLock;
 
@@ -87,6 +87,31 @@ impl Digest<'_> {
         let named = self.names.zip(key.as_str());
         !(self.skips_none && value.is_none())
             && named.is_none_or(|(names, name)| names.contains(name))
+    }
+}
+
+/// A multiset of hashes.
+#[derive(Default)]
+pub(super) struct Counts(HashMap<u64, usize>);
+
+impl Counts {
+    /// Counts all parts of these values.
+    pub fn of_parts(trees: &[&Tree<'_>]) -> Self {
+        let mut counts = Self::default();
+        for tree in trees {
+            Digest::default().visit(tree, 0, &mut |part| counts.add(part.digest));
+        }
+        counts
+    }
+
+    pub fn add(&mut self, digest: u64) {
+        *self.0.entry(digest).or_default() += 1;
+    }
+
+    /// Removes one occurrence, and returns whether there was one.
+    pub fn take(&mut self, digest: u64) -> bool {
+        let count = self.0.get_mut(&digest).filter(|count| **count > 0);
+        count.map(|count| *count -= 1).is_some()
     }
 }
 

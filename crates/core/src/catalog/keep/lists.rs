@@ -6,9 +6,10 @@ use std::mem::{replace, take};
 use bonsaidb_collections::IteratorExt;
 use bonsaidb_pot::Tree;
 
-use super::digest::{Digest, Part, names};
+use super::digest::{Counts, Digest, names};
 use super::location::Location;
 use super::merge::Merge;
+use super::moves::has_parts;
 use super::projection;
 use crate::value::types::Type;
 
@@ -20,6 +21,13 @@ impl<'a> Merge<'_, 'a> {
         let [stored, before, after] = lists;
         // A projection also has the variants that the writer captures.
         if stored == before && self.inputs.reader.is_some() {
+            if before != after && after.iter().any(has_parts) {
+                for (position, origin) in pair(before, after, None).into_iter().enumerate() {
+                    if origin.is_none() {
+                        (self.found.moves).add(&location.element(position), &after[position]);
+                    }
+                }
+            }
             return after.to_vec();
         }
         let is_tuple = matches!(location.ty(), Type::Tuple(all)
@@ -41,9 +49,11 @@ impl<'a> Merge<'_, 'a> {
                 let values = [&stored[source], &before[old], element];
                 merged.push(self.values(&location.element(position), values));
             } else {
-                match copies[position] {
-                    Some(source) => is_merged[source] = true,
-                    None => new.push(element),
+                if let Some(source) = copies[position] {
+                    is_merged[source] = true;
+                } else {
+                    self.found.moves.add(&location.element(position), element);
+                    new.push(element);
                 }
                 merged.push(element.clone());
             }
@@ -55,8 +65,10 @@ impl<'a> Merge<'_, 'a> {
             }
         }
         // Without a new element, the writer has only removed some. One that it has not seen was equal to another in its set.
+        let ambiguous = ambiguous(stored, &read, &is_merged);
+        let is_unclear = |read: &Tree<'_>| ambiguous.contains(&Digest::default().of(read));
         let left = (0..stored.len())
-            .filter(|at| !is_merged[*at] && (!new.is_empty() || read[*at].is_none()));
+            .filter(|at| !is_merged[*at] && (!new.is_empty() || read[*at].is_none_or(is_unclear)));
         let left = left.map(|at| (location.element(at), &stored[at], read[at]));
         self.lose(left.collect_vec(), &new);
         merged
@@ -77,21 +89,33 @@ impl<'a> Merge<'_, 'a> {
         }
         let inner = replace(&mut self.found, outer);
         self.found.lost.extend(inner.lost);
-        let mut written = HashMap::<u64, usize>::new();
-        for element in new.iter().filter(|_| !inner.unknown.is_empty()) {
-            let count = &mut |part: Part| {
-                *written.entry(part.digest).or_default() += 1;
-            };
-            Digest::default().visit(element, 0, count);
-        }
+        let mut written = Counts::of_parts(if inner.unknown.is_empty() { &[] } else { new });
         for unknown in inner.unknown {
-            match written.get_mut(&unknown.digest) {
-                Some(count @ 1..) => *count -= 1,
-                _ if self.inputs.is_redundant(&unknown) => {}
-                _ => _ = self.found.lost.insert(unknown.path),
+            if !written.take(unknown.digest) && !self.inputs.is_redundant(&unknown) {
+                self.found.lost.insert(unknown.path);
             }
         }
     }
+}
+
+/// Returns the hashes of the elements that remain, and look the same to the writer as another stored value. It may have removed either.
+fn ambiguous(stored: &[Tree<'_>], read: &[Option<&Tree<'_>>], remains: &[bool]) -> HashSet<u64> {
+    if !remains.contains(&false) {
+        return HashSet::new();
+    }
+    let (mut first, mut differing, mut remaining) =
+        (HashMap::new(), HashSet::new(), HashSet::new());
+    for (at, read) in read.iter().enumerate() {
+        let Some(read) = read else { continue };
+        let [seen, stored] = [*read, &stored[at]].map(|one| Digest::default().of(one));
+        if *first.entry(seen).or_insert(stored) != stored {
+            differing.insert(seen);
+        }
+        if remains[at] {
+            remaining.insert(seen);
+        }
+    }
+    &differing & &remaining
 }
 
 /// Finds the stored element that each one was read from. A set reads them in another order.

@@ -1,7 +1,8 @@
 //! One pass of the three-way merge, over variants, structs and maps.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::ptr;
 
 use bonsaidb_collections::IteratorExt;
 use bonsaidb_pot::Tree;
@@ -9,6 +10,7 @@ use bonsaidb_pot::Tree;
 use super::digest::{Digest, hash, of_key};
 use super::hidden_variants::Reader;
 use super::location::Location;
+use super::moves::{Moves, identity};
 use super::paths::{absent_at, describes};
 use super::{IsOmitted, Keeper, Unknown};
 use crate::expr::reflect::absent_option;
@@ -58,10 +60,11 @@ impl Style {
 
 /// What all passes over one document share.
 pub(super) struct Inputs<'t, 'a> {
-    writer: &'a DocumentType,
+    pub writer: &'a DocumentType,
     pub others: &'a [&'a Type],
     later: &'a [&'a Type],
     is_omitted: IsOmitted<'a>,
+    is_draft: bool,
     pub values: Values<'t, 'a>,
     /// The writer's type, if it has read the stored value. Otherwise its description has.
     pub reader: Option<Reader<'a>>,
@@ -80,6 +83,7 @@ impl<'t, 'a> Inputs<'t, 'a> {
             others: keeper.others,
             later: keeper.later,
             is_omitted: keeper.is_omitted,
+            is_draft: keeper.is_draft,
             values,
             reader,
             renames: OnceCell::new(),
@@ -88,14 +92,32 @@ impl<'t, 'a> Inputs<'t, 'a> {
 
     /// Merges the values. `keeps` decides on each [group](Findings::groups) of names.
     pub fn merge(&self, style: Style, keeps: &dyn Fn(u64) -> bool) -> (Tree<'a>, Findings) {
-        let mut merge = Merge {
-            inputs: self,
-            style,
-            keeps,
-            found: Findings::default(),
+        let pass = |values, moved: &HashSet<u64>| {
+            let mut merge = Merge {
+                inputs: self,
+                style,
+                keeps,
+                moved,
+                found: Findings::default(),
+            };
+            let tree = merge.values(&Location::root(&self.writer.contents), values);
+            (tree, merge.found)
         };
-        let tree = merge.values(&Location::root(&self.writer.contents), self.values);
-        (tree, merge.found)
+        let ([stored, before, _], none) = (self.values, HashSet::new());
+        let (mut tree, mut found) = pass(self.values, &none);
+        if !found.moves.is_empty() {
+            let unchanged = pass([stored, before, before], &none).1.moves;
+            let mut moved = found.moves.since(unchanged, self);
+            if self.is_draft && !moved.structs.is_empty() {
+                (tree, found) = pass(self.values, &moved.structs);
+            }
+            found.lost.append(&mut moved.lost);
+        }
+        (tree, found)
+    }
+
+    fn is_root(&self, value: &Tree<'a>) -> bool {
+        self.values.iter().any(|root| ptr::eq(*root, value))
     }
 
     /// Whether the other types read the same if an unknown entry is absent.
@@ -128,12 +150,15 @@ pub(super) struct Findings {
     pub misread: BTreeSet<String>,
     /// The kept names with one path each. Those of one spelling, beside the same known names, are a group.
     pub groups: HashMap<u64, String>,
+    pub moves: Moves,
 }
 
 pub(super) struct Merge<'m, 'a> {
     pub inputs: &'m Inputs<'m, 'a>,
     style: Style,
     keeps: &'m dyn Fn(u64) -> bool,
+    /// The hashes of the structs that have moved. No name stays at the place that one of them leaves or takes.
+    moved: &'m HashSet<u64>,
     pub found: Findings,
 }
 
@@ -141,6 +166,9 @@ impl<'a> Merge<'_, 'a> {
     pub fn values(&mut self, location: &Location<'a>, values: Values<'_, 'a>) -> Tree<'a> {
         let [stored, before, after] = values;
         if let Some(settled) = self.variants(location, values) {
+            if ptr::eq(settled, after) && before != after {
+                self.found.moves.replace(location, before, after);
+            }
             return settled.clone();
         }
         if let Some(name) = self.captured_name(location, values) {
@@ -149,6 +177,16 @@ impl<'a> Merge<'_, 'a> {
         }
         match values {
             [Tree::Map(one), Tree::Map(two), Tree::Map(three)] => {
+                if !self.inputs.is_root(after)
+                    && before != after
+                    && let [old, new] = [before, after].map(identity)
+                    && old != new
+                {
+                    if self.moved.contains(&old) || self.moved.contains(&new) {
+                        return after.clone();
+                    }
+                    self.found.moves.change(new);
+                }
                 let (location, first) = (location.entries_of(after), self.found.unknown.len());
                 let merged = self.maps(&location, after, [one, two, three]);
                 self.within_variant(&location, values, merged, first)
@@ -164,7 +202,11 @@ impl<'a> Merge<'_, 'a> {
                 let content = self.values(&location.variant(name), [one, two, three]);
                 Tree::Variant(name, Box::new(content))
             }
-            _ if self.style.keeps_values && before == after => stored.clone(),
+            _ if before != after => {
+                self.found.moves.replace(location, before, after);
+                after.clone()
+            }
+            _ if self.style.keeps_values => stored.clone(),
             _ => after.clone(),
         }
     }
@@ -245,7 +287,7 @@ impl<'a> Merge<'_, 'a> {
             ids.zip(0..).collect::<HashMap<u64, usize>>()
         });
         let siblings = after_at.keys().fold(0, |all, one| all ^ one);
-        let mut kept = Vec::new();
+        let (mut kept, first) = (Vec::new(), self.found.unknown.len());
         for (position, entry) in stored.iter().enumerate() {
             let id = id(&entry.0);
             if field(&entry.0).is_none()
@@ -256,6 +298,8 @@ impl<'a> Merge<'_, 'a> {
                 kept.push((position, entry.clone()));
             }
         }
+        let nested = (!self.inputs.is_root(map)).then_some(map);
+        self.found.moves.keep(nested, &self.found.unknown[first..]);
         let mut known = Vec::with_capacity(after.len());
         for (key, new) in after {
             let id = id(key);
@@ -271,7 +315,12 @@ impl<'a> Merge<'_, 'a> {
                 {
                     continue;
                 }
-                _ => new.clone(),
+                _ => {
+                    if old != Some(new) {
+                        self.found.moves.add(&location.entry(map, key), new);
+                    }
+                    new.clone()
+                }
             };
             known.push((key.clone(), value));
         }

@@ -5,6 +5,7 @@
 //!
 //! 1. The result decodes to the writer's value. Where the writer's type is at hand, a round trip through it checks that.
 //! 2. An unknown name stays with its struct, its key or its equal element. It never moves by position, or into another variant.
+//!    If its struct may have moved, or another element may be meant, it is reported as lost.
 //! 3. If no value changes, the result is the stored bytes.
 //! 4. Contents of another version or format are replaced.
 
@@ -14,6 +15,7 @@ mod hidden_variants;
 mod lists;
 mod location;
 mod merge;
+mod moves;
 mod order;
 mod paths;
 mod probe;
@@ -43,6 +45,8 @@ pub struct Keeper<'a> {
     others: &'a [&'a Type],
     later: &'a [&'a Type],
     is_omitted: IsOmitted<'a>,
+    /// Whether the result is [merged again](Self::draft).
+    is_draft: bool,
 }
 
 /// The test of an unknown field, by its path and its value, whether a merge leaves it out.
@@ -57,7 +61,7 @@ pub struct Merged {
     pub contents: Vec<u8>,
     /// Each occurrence of an unknown field or variant that was kept.
     pub unknown: Vec<Unknown>,
-    /// The paths of the unknown fields that could not be kept, such as those of a changed element.
+    /// The paths of the unknown fields that could not be kept, such as those of a changed element or a moved struct.
     pub lost: Vec<String>,
     /// The paths of the values that the write replaces, although the writer has misread them: a variant that its `other` has
     /// captured, a field that another type has renamed, or one that may belong to a flattened variant.
@@ -94,6 +98,7 @@ impl<'a> Keeper<'a> {
             others: &[],
             later: &[],
             is_omitted: &|_, _| false,
+            is_draft: false,
         }
     }
 
@@ -126,6 +131,16 @@ impl<'a> Keeper<'a> {
             return stored.to_vec().into();
         }
         self.merge(stored, Some(&before), edited.after, Style::UPDATE)
+    }
+
+    /// Like [`update`](Self::update), outside of the engine, which judges what is lost when the result is saved. So that it notices a
+    /// move, the places of a moved struct get no unknown names.
+    pub fn draft(&self, stored: &[u8], edited: Edited) -> Vec<u8> {
+        let keeper = Self {
+            is_draft: true,
+            ..*self
+        };
+        keeper.update(stored, edited).contents
     }
 
     /// Like [`update`](Self::update), for stored contents that a client has submitted: all known values get the type's own encoding.

@@ -70,7 +70,6 @@ impl Read {
             before: Before::Written(self.written),
             ..Edited::to(after)
         };
-        let kept = Keeper::new(&ty, &self.round_trip).update(stored, edited);
-        kept.contents
+        Keeper::new(&ty, &self.round_trip).draft(stored, edited)
     }
 }
