@@ -24,7 +24,7 @@ use bonsaidb_core::internal::request::query::{GroupLevel, Projection, Query, Vie
 use bonsaidb_core::internal::request::write::reads::{ClosureRead, Read, ReadResult, ReadValue};
 use bonsaidb_core::internal::request::write::{Command, Mutation, OperationResult, Write};
 use bonsaidb_core::internal::request::{Request, Response};
-use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::schema::{CollectionName, ViewName};
 use bonsaidb_store::Plan;
 
 pub(crate) use self::caller::Caller;
@@ -265,6 +265,12 @@ impl<'a> TypeCheck<'a> {
         };
         let index = key.field_index(&self.context.schematic)?;
         Caller::of(self.context, None, source, plan)?.check_index(index)
+    }
+
+    /// Fails if a unique view may lack keys, because this program misses a field that it reads.
+    pub fn unique_keys(self, name: &ViewName, plan: &Plan<'_>) -> Result<()> {
+        let view = self.context.schematic.view_by_name(name)?;
+        Caller::new(self.context, None, &name.collection, plan)?.check_index(view)
     }
 
     fn query(self, query: &Query, yields: Yields<'_>) -> Result<PageCheck> {

@@ -14,6 +14,7 @@ use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_store::{Plan, Read};
 
+use crate::callers::TypeCheck;
 use crate::context::Context;
 use crate::documents::{Collection, packed};
 use crate::index::multi_get;
@@ -196,9 +197,14 @@ impl<'a> EagerUpdates<'a> {
         Ok(rivals)
     }
 
-    /// Plans the unique views, after the last operation of the transaction.
+    /// Plans the unique views, after the last operation of the transaction. The writer of a restored document has checked its keys.
     #[inline]
-    pub fn finish(&mut self, plan: &mut Plan<'_>, context: &Context) -> Result<()> {
+    pub fn finish(
+        &mut self,
+        plan: &mut Plan<'_>,
+        context: &Context,
+        is_restore: bool,
+    ) -> Result<()> {
         for view in self.views {
             // The transaction may have waited for this node's election.
             if view.is_restarted(context, plan)? {
@@ -211,7 +217,10 @@ impl<'a> EagerUpdates<'a> {
         }
         for (view, mapped) in self.views.iter().zip(self.unique.drain(..)) {
             if !mapped.is_empty() {
-                let mut planned = plan_end_state(view, plan, mapped, self.keeps_keys);
+                let check = (!is_restore)
+                    .then(|| TypeCheck::new(context, None))
+                    .flatten();
+                let mut planned = plan_end_state(view, plan, mapped, self.keeps_keys, check);
                 if let Err(error) = &mut planned
                     && !self.has_updates
                 {
@@ -283,6 +292,7 @@ fn plan_end_state(
     plan: &mut Plan<'_>,
     mut mapped: Vec<Replacement>,
     is_rewrite: bool,
+    check: Option<TypeCheck<'_>>,
 ) -> Result<()> {
     let is_sorted = mapped.is_sorted_by(|one, next| one.id < next.id);
     if !is_sorted {
@@ -325,6 +335,20 @@ fn plan_end_state(
     if !only_repairs && !is_rewrite {
         // An unreadable document may have any of the keys.
         index.skipped.check_complete(plan, tables, |_| true)?;
+    }
+    let gains_key = |(one, before): (&Replacement, &Indexed)| {
+        let is_new = |key| {
+            before
+                .keys
+                .binary_search_by(|old| old[..].cmp(key))
+                .is_err()
+        };
+        one.emissions.keys().any(is_new)
+    };
+    if let Some(check) = check
+        && mapped.iter().zip(&before).any(gains_key)
+    {
+        check.unique_keys(&index.name, plan)?;
     }
     changes.put_all_entries(plan, &mapped, &before)
 }

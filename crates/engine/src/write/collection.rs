@@ -118,7 +118,7 @@ impl<'a> CollectionPlanner<'a> {
 
     /// Plans the unique views, id counters and change log, after the last operation.
     pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<()> {
-        self.eager.finish(plan, self.context)?;
+        self.eager.finish(plan, self.context, self.is_restore)?;
         self.ids.finish(plan, self.collection);
         self.changes
             .append_to(plan, self.collection.changes, self.collection.replaced);
