@@ -10,6 +10,9 @@ pub const ELSEWHERE_FILE: &str = "_elsewhere";
 /// The file with the backups that a storage has made or was restored from.
 pub(crate) const LINEAGE_FILE: &str = "backup-lineage";
 
+/// The encoded pseudo-schema under which a location holds our backups, and so the name of their folder.
+pub(crate) const REPOSITORY_SCHEMA: &str = "bonsaidb.backups";
+
 /// The names of other files in a storage's folder.
 const RESERVED_NAMES: [&str; 10] = [
     ELSEWHERE_FILE,

@@ -240,7 +240,7 @@ fn documents(page: &mut Page, path: &Path) {
     );
     let broken = db
         .collection::<Tool>()
-        .insert_bytes("saw", b"no tool".to_vec())
+        .insert_bytes("Säge", b"no tool".to_vec())
         .unwrap();
     page.record(
         "A document does not decode as its type.",
@@ -523,6 +523,16 @@ fn backups(page: &mut Page, folder: &Path) {
         "One is restored twice, or over documents with the same ids.",
         convert(storage.restore(&backup)),
     );
+    for (what, path) in [
+        ("A backup is opened as a storage.", backup.clone()),
+        (
+            "So is the folder of one database.",
+            folder.join("storage/garden"),
+        ),
+    ] {
+        page.record(what, Storage::open(StorageConfiguration::new(&path)));
+        assert!(!path.join("storage-id").exists());
+    }
     let options = RestoreOptions::default().only("gardn");
     page.record(
         "The name of a database is misspelled.",

@@ -11,7 +11,7 @@ use crate::value::key::Lowercase;
     message = "`{Self}` has no field of this name that an index can reach",
     label = "unknown field",
     note = "check the spelling, and add `#[derive(Fields)]` to `{Self}`",
-    note = "the field must be as visible as its struct"
+    note = "the field must be as visible as its struct, and cannot be within a variant of an enum"
 )]
 pub trait NestedField<const NAME: u64> {
     /// The type of the field, without its `Option`.

@@ -11,8 +11,12 @@ pub struct Id<'a>(pub &'a DocumentId);
 
 impl Display for Id<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let is_text = str::from_utf8(self.0).is_ok_and(|text| !text.contains(char::is_control));
-        if self.0.len() == 16 && !is_text {
+        if let Ok(text) = str::from_utf8(self.0)
+            && !text.contains(char::is_control)
+        {
+            return write!(f, "`{text}`");
+        }
+        if self.0.len() == 16 {
             let parts = [0..4, 4..6, 6..8, 8..10, 10..16].map(|part| hex::encode(&self.0[part]));
             return write!(f, "`{}`", parts.join("-"));
         }

@@ -17,6 +17,7 @@ use bonsaidb_store::{
 };
 
 use crate::config::StorageConfiguration;
+use crate::database_name::REPOSITORY_SCHEMA;
 use crate::encryption_policy::EncryptionPolicy;
 use crate::{Error, Result};
 
@@ -145,6 +146,9 @@ fn lock_folder(
     // Salvage creates no storage.
     if !read_only && !guesses_id {
         if !has(ID_FILE)? {
+            if !has_data()? {
+                refuse_other_data(folder, path)?;
+            }
             folder.create_folder("").map_err(in_folder)?;
         }
     } else if let Err(error) = folder.open(ID_FILE, OpenMode::Read) {
@@ -254,6 +258,19 @@ fn encryption(configuration: &StorageConfiguration) -> Result<EncryptionPolicy> 
 #[allow(clippy::unnecessary_wraps)] // the same signature as with the feature
 fn encryption(_: &StorageConfiguration) -> Result<EncryptionPolicy> {
     Ok(EncryptionPolicy::Never)
+}
+
+/// Refuses to create a storage in a backup, or in the folder of one database. Their data would seem to be gone.
+fn refuse_other_data(folder: &dyn Folder, path: &Path) -> Result<()> {
+    let is_backup = folder.exists(REPOSITORY_SCHEMA);
+    let problem = if is_backup.map_err(|error| Error::io_at(path, &error))? {
+        "is a backup: open a storage in another folder, and restore into that"
+    } else if folder.find_data_file("")?.is_some() {
+        "is the folder of one database: open that of its storage, which contains it"
+    } else {
+        return Ok(());
+    };
+    Err(bonsaidb_core::Error::invalid_request(format!("{} {problem}", path.display())).into())
 }
 
 /// Refuses a folder of BonsaiDb 0.5, or of a format before 5. Its `storage-id` has no format, and its databases have

@@ -124,8 +124,8 @@ fn due_fill(stored: &StoredCollection, definition: &CollectionDefinition) -> Opt
     }
     let field = fields.lacked_by_held(types)?;
     let text = format!(
-        "documents may lack the field `{field}`, whose default may differ at each read, so \
-         `migrate` runs before the collection is used. It also converts earlier versions, \
+        "documents may lack the field `{field}`, whose default has changed or may differ at each \
+         read, so `migrate` runs before the collection is used. It also converts earlier versions, \
          replaces aliases and erases `removed` fields, which can prevent a rollback"
     );
     let name = Some(&stored.name);

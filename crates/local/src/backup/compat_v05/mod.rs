@@ -18,8 +18,9 @@ use bonsaidb_engine::catalog::step_records::StepRecords;
 use self::names::KEYS;
 use self::parallel_load::load_all;
 use super::lineage::Lineage;
-use super::location::{Container, ObjectStore, REPOSITORY_SCHEMA};
+use super::location::{Container, ObjectStore};
 use super::restore::{RestoreOptions, RestoreSource, RestoreWriter, restore_all, stored_names};
+use crate::database_name::REPOSITORY_SCHEMA;
 use crate::database_name::is_database_name;
 use crate::{Error, Result, Storage};
 

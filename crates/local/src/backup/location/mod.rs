@@ -11,10 +11,8 @@ use bonsaidb_core::schema::{Qualified, SchemaName};
 
 pub use self::dyn_location::DynLocation;
 pub use self::folder::FolderLocation;
+use crate::database_name::REPOSITORY_SCHEMA;
 use crate::{Error, Result};
-
-/// The encoded pseudo-schema under which a location holds our backups.
-pub(super) const REPOSITORY_SCHEMA: &str = "bonsaidb.backups";
 
 /// A destination for backups.
 ///
