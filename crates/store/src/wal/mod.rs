@@ -283,7 +283,7 @@ impl Wal {
         lock(&self.recovered).iter().any(|(stream, recovered)| {
             *stream != own
                 && recovered.announced.as_ref().is_some_and(is_later)
-                && recovered.records.iter().any(Record::is_write_set)
+                && recovered.written_at > Some(created)
         })
     }
 

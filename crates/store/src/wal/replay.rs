@@ -57,6 +57,8 @@ pub(super) struct RecoveredStream {
     pub(super) announced: Option<Announcement>,
     /// The highest record number that is known to have been written.
     pub(super) expected: u64,
+    /// The time of its last write set. The first announcement can be later, if the earlier ones were in a damaged part.
+    pub(super) written_at: Option<WalTime>,
 }
 
 impl RecoveredStream {
@@ -345,6 +347,9 @@ impl Replay {
                     stream.expected = last;
                 }
             } else {
+                if record.is_write_set() {
+                    stream.written_at = Some(WalTime { segment, group });
+                }
                 Arc::make_mut(&mut stream.records).push(record);
             }
         }
