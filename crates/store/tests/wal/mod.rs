@@ -365,6 +365,39 @@ fn a_database_that_was_created_again_after_closing_opens_after_a_crash() {
     }
 }
 
+/// Regression: new segments announce the former stream for as long as an unreadable database retains its records. Without the
+/// first announcement, it looked like that of a later database.
+#[test]
+fn a_database_opens_after_it_has_accepted_the_loss_of_its_first_records() {
+    let mut folder = Arc::new(FaultyFolder::new(0));
+    let (store, database) = open_in(&folder).unwrap();
+    let both = [database, store.database("retaining").unwrap()];
+    for number in 0..20 {
+        for database in &both {
+            let table = database.table("things").unwrap();
+            put(database, table, &key(number), &value(number));
+        }
+    }
+    folder = Arc::new(folder.restart(0));
+    let _open = open_in(&folder).unwrap();
+    folder = Arc::new(folder.restart(0));
+    let first = &log_files(&folder)[0];
+    let mut bytes = folder.content(first).unwrap();
+    bytes[..1024].fill(0);
+    folder.set_content(first, bytes);
+    let mut files = folder.files().into_iter();
+    let unreadable = files.find(|name| name.starts_with("retaining") && name.contains("btree"));
+    folder.set_content(&unreadable.unwrap(), vec![1; 1 << 16]);
+
+    for run in 0..4 {
+        let (store, database) = open_with(&folder, small().accept_missing_log(run == 0)).unwrap();
+        let table = database.table("later").unwrap();
+        assert_eq!(content(&database, table).len(), run as usize);
+        put(&database, table, &key(run), b"1");
+        store.close().unwrap();
+    }
+}
+
 #[test]
 fn an_idle_database_does_not_pin_the_wal() {
     let folder = Arc::new(FaultyFolder::new(0));
