@@ -156,6 +156,41 @@ fn a_write_that_a_validator_changes_keeps_unknown_fields() {
 }
 
 #[test]
+fn an_older_user_does_not_move_a_struct_with_a_new_field() {
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    struct Line {
+        count: u32,
+    }
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    struct Priced {
+        count: u32,
+        #[serde(default)]
+        price: u32,
+    }
+    release!(Before { open: Vec<Line>, done: Vec<Line> });
+    release!(After { open: Vec<Priced>, done: Vec<Priced> });
+
+    let server = Served::with_rules::<After>(1);
+    let (user, client) = server.user("ann");
+    let new = client.database::<After>("work").unwrap();
+    let old = client.database::<Before>("work").unwrap();
+    let note = After {
+        user,
+        open: vec![Priced { count: 1, price: 3 }],
+        ..After::default()
+    };
+    note.insert_into(&1, &new).unwrap();
+    let finish = |note: &mut Before| note.done.append(&mut note.open);
+    let mut note = Before::get(&1, &old).unwrap().unwrap();
+    finish(&mut note.contents);
+    refused("open.price", note.update(&old));
+    refused(
+        "open.price",
+        old.transact(|tx| tx.get_mut::<Before>(&1).map(finish)),
+    );
+}
+
+#[test]
 fn a_user_stores_no_field_that_the_validator_cannot_see() {
     release!(Colored { tel: Option<u32>, color: Option<u32> });
 

@@ -136,11 +136,16 @@ fn an_older_program_does_not_move_a_struct_with_a_new_field() {
     release!(Before { open: Vec<Line>, done: Vec<Line> });
     release!(After { open: Vec<Priced>, done: Vec<Priced> });
 
-    fn check(old: &impl Connection) {
-        let finish = |note: &mut Before| note.done.append(&mut note.open);
+    fn finish(note: &mut Before) {
+        note.done.append(&mut note.open);
+    }
+    fn check_update(old: &impl Connection) {
         let mut note = Before::get(&1, old).unwrap().unwrap();
         finish(&mut note.contents);
         refused("open.price", note.update(old));
+    }
+    fn check(old: &impl Connection) {
+        check_update(old);
         refused(
             "open.price",
             old.transact(|tx| tx.get_mut::<Before>(&1).map(finish)),
@@ -157,6 +162,15 @@ fn an_older_program_does_not_move_a_struct_with_a_new_field() {
         note().insert_into(&1, &server.client::<After>()).unwrap();
         check(&server.client::<Before>());
     }
+    let nodes = Nodes::with::<Before, After>();
+    note().insert_into(&1, &nodes.follower).unwrap();
+    check(&nodes.leader);
+    let nodes = Nodes::with::<After, Before>();
+    note().insert_into(&1, &nodes.leader).unwrap();
+    check(&nodes.follower);
+    let shards = Served::with_shards::<After>(3);
+    note().insert_into(&1, &shards.client::<After>()).unwrap();
+    check_update(&shards.client::<Before>());
     let folder = tempfile::tempdir().unwrap();
     drop(open::<Before>(&folder));
     note().insert_into(&1, &open::<After>(&folder)).unwrap();

@@ -12,4 +12,5 @@ mod programs;
 mod renamed_collections;
 mod renamed_fields;
 mod renamed_parts;
+mod renamed_unique;
 mod rows;

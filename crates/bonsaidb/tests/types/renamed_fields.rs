@@ -243,32 +243,3 @@ fn a_rename_is_refused_after_its_alias_has_gone_unless_the_field_was_removed() {
     assert_eq!(Tel::get(&1, &old).unwrap().unwrap().contents.tel, None);
     Tel { tel: Some(6) }.push_into(&old).unwrap();
 }
-
-/// Regression: the older program indexed the default of the field, and accepted a duplicate.
-#[test]
-fn a_unique_index_takes_no_key_while_its_field_may_have_another_name() {
-    #[derive(Debug, Serialize, Deserialize, Collection)]
-    #[collection(name = "people")]
-    #[index(each(tel), unique)]
-    struct Before {
-        tel: Option<u8>,
-    }
-    #[derive(Debug, Serialize, Deserialize, Collection)]
-    #[collection(name = "people")]
-    #[index(each(phone), unique)]
-    struct After {
-        #[serde(alias = "tel")]
-        phone: Option<u8>,
-    }
-
-    let folder = tempfile::tempdir().unwrap();
-    let push = |tel, db: &_| Before { tel }.push_into(db);
-    let first = push(Some(1), &open::<Before>(&folder)).unwrap();
-    let second = After { phone: Some(2) }.push_into(&open::<After>(&folder));
-    second.unwrap();
-    let db = open::<Before>(&folder);
-    refused("`tel`", push(Some(2), &db));
-    refused("`tel`", Before { tel: Some(2) }.overwrite_into(&1, &db));
-    push(None, &db).unwrap();
-    first.delete(&db).unwrap();
-}
