@@ -37,4 +37,11 @@ fn lookups(db: &impl Connection) {
     let _ = Member::by_email_and_points(db).with_first_fields_and_range(("ann",), 1_u32..5);
 }
 
+#[derive(Serialize, Deserialize, Collection)]
+#[collection(name = "owners")]
+#[index(each(homes).city)]
+struct Owner {
+    homes: Vec<Address>,
+}
+
 fn main() {}

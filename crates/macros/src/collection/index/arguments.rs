@@ -130,6 +130,12 @@ impl Parse for Key {
         let modifier = input.call(Ident::parse_any)?;
         let content;
         parenthesized!(content in input);
+        if input.peek(Token![.]) {
+            return Err(input.error(
+                "a modifier encloses the whole path, as in `lower(address.city)`; a view can \
+                 index a field of each element",
+            ));
+        }
         let mut key = content.parse::<Self>()?;
         let flag = match modifier.to_string().as_str() {
             "each" => &mut key.is_each,
