@@ -7,7 +7,7 @@
 //! of the content that are not zeros, each with its offset, 8, and its length, 4; an offset of `ffffffffffffffff` ends
 //! the pieces. Numbers are little-endian.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -42,7 +42,31 @@ pub fn archives(package: &str, name: &str, make: impl FnOnce() -> Vec<u8>) -> Ve
     (FIRST_FORMAT..=FORMAT).map(read).collect()
 }
 
-pub(crate) fn is_writing() -> bool {
+/// Compares the lines that describe an interface with `tests/golden/NAME.txt` in the folder of a package.
+///
+/// With `WRITE_GOLDEN` set, it adds new lines to that file. It never changes or removes one.
+pub fn assert_listing(package: &str, name: &str, current: BTreeSet<String>) {
+    let path = Path::new(package).join(format!("tests/golden/{name}.txt"));
+    let text = fs::read_to_string(&path).unwrap_or_default();
+    let frozen: BTreeSet<_> = text.lines().map(str::to_owned).collect();
+    let lost: Vec<_> = frozen.difference(&current).collect();
+    let new: Vec<_> = current.difference(&frozen).collect();
+    assert!(
+        lost.is_empty(),
+        "the frozen messages of `{name}` have changed from {lost:#?} to {new:#?}: see \"File \
+         formats\" in CONTRIBUTING.md"
+    );
+    if !new.is_empty() {
+        assert!(
+            is_writing(),
+            "`{name}` lacks {new:#?}: run this test with WRITE_GOLDEN=1"
+        );
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, Vec::from_iter(current).join("\n") + "\n").unwrap();
+    }
+}
+
+fn is_writing() -> bool {
     std::env::var_os("WRITE_GOLDEN").is_some()
 }
 

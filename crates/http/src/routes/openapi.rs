@@ -244,6 +244,63 @@ mod tests {
         }
     }
 
+    /// Adds a line for a value, and for each of its fields, elements and forms.
+    #[cfg(feature = "files")]
+    fn list(path: &str, schema: &Value, lines: &mut Vec<String>) {
+        let all = |key: &str| schema[key].as_array().into_iter().flatten();
+        match schema["type"].as_str() {
+            Some("array") => list(&format!("{path}[]"), &schema["items"], lines),
+            Some(_) if schema["enum"].is_array() => {
+                lines.extend(all("enum").map(|word| format!("{path}: {word}")));
+            }
+            None if schema["anyOf"].is_array() => {
+                all("anyOf").for_each(|form| list(path, form, lines));
+            }
+            kind => lines.push(format!("{path}: {}", kind.unwrap_or("any"))),
+        }
+        for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+            let is_required = all("required").any(|required| required == name);
+            let mark = if is_required { "" } else { "?" };
+            list(&format!("{path}.{name}{mark}"), field, lines);
+        }
+    }
+
+    #[test]
+    #[cfg(feature = "files")]
+    fn routes_and_fields_are_the_golden_ones() {
+        let mut lines = Vec::new();
+        let problem = &description()["components"]["schemas"]["Problem"];
+        list("Problem", problem, &mut lines);
+        for route in ROUTES {
+            let operation = operation(route);
+            let route = format!("{} {}", route.path, method(route.method));
+            for parameter in operation["parameters"].as_array().unwrap() {
+                let [place, name] = ["in", "name"].map(|key| parameter[key].as_str().unwrap());
+                if place != "path" {
+                    let mark = if parameter["required"] == true {
+                        ""
+                    } else {
+                        "?"
+                    };
+                    let path = format!("{route} {place} {name}{mark}");
+                    list(&path, &parameter["schema"], &mut lines);
+                }
+            }
+            let responses = operation["responses"].as_object().unwrap().iter();
+            let successes = responses.filter(|(status, _)| status.starts_with('2'));
+            let bodies = successes.map(|(status, response)| (status.as_str(), response));
+            for (name, body) in bodies.chain([("request", &operation["requestBody"])]) {
+                match body.pointer("/content/application~1json/schema") {
+                    Some(schema) => list(&format!("{route} {name}"), schema, &mut lines),
+                    None if body.is_null() => {}
+                    None => lines.push(format!("{route} {name}")),
+                }
+            }
+        }
+        let (package, lines) = (env!("CARGO_MANIFEST_DIR"), lines.into_iter().collect());
+        bonsaidb_testkit::golden::assert_listing(package, "http-0.6", lines);
+    }
+
     #[test]
     fn the_description_is_complete() {
         let description = description();

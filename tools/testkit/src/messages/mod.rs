@@ -5,10 +5,6 @@
 
 mod tracer;
 
-use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
-
 use serde::Deserialize;
 
 use self::tracer::Tracer;
@@ -40,28 +36,9 @@ impl Messages {
         self
     }
 
-    /// Compares the listing with `tests/golden/NAME.txt` in the folder of a package.
-    ///
-    /// With `WRITE_GOLDEN` set, it adds new lines to that file. It never changes or removes one.
+    /// Compares the listing with [the frozen one](crate::golden::assert_listing).
     pub fn assert_golden(self, package: &str, name: &str) {
-        let path = Path::new(package).join(format!("tests/golden/{name}.txt"));
-        let text = fs::read_to_string(&path).unwrap_or_default();
-        let frozen: BTreeSet<_> = text.lines().map(str::to_owned).collect();
         let current = &self.tracer.into_lines() - &self.elsewhere.into_lines();
-        let lost: Vec<_> = frozen.difference(&current).collect();
-        let new: Vec<_> = current.difference(&frozen).collect();
-        assert!(
-            lost.is_empty(),
-            "the frozen messages of `{name}` have changed from {lost:#?} to {new:#?}: see \"File \
-             formats\" in CONTRIBUTING.md"
-        );
-        if !new.is_empty() {
-            assert!(
-                crate::golden::is_writing(),
-                "`{name}` lacks {new:#?}: run this test with WRITE_GOLDEN=1"
-            );
-            fs::create_dir_all(path.parent().unwrap()).unwrap();
-            fs::write(path, Vec::from_iter(current).join("\n") + "\n").unwrap();
-        }
+        crate::golden::assert_listing(package, name, current);
     }
 }
