@@ -97,7 +97,7 @@ fn two_nodes_replace_each_other_in_repeated_partitions() {
     scenario(|world, [mut old, mut new]| {
         world.configure(Mode::Leader, Some(FAILOVER_AFTER));
         let mut ids = Ids::new();
-        for epoch in 1..=3 {
+        for (epoch, quarantines) in [(1, 1), (2, 1), (3, 2)] {
             let begun = world.now();
             world.isolate(&[old]);
             world.await_takeover(new, EVERYWHERE);
@@ -115,12 +115,9 @@ fn two_nodes_replace_each_other_in_repeated_partitions() {
                     && !ledger.contains(&lost)
                     && world.quarantined().contains(&lost)
             );
-            let status = world.machines[new].status().unwrap();
-            assert!(
-                !status.nodes[&world.machines[old].id.unwrap()]
-                    .quarantined
-                    .is_empty()
-            );
+            let status = world.call(new, |node, _| async move { node.status().await.unwrap() });
+            let folders = &status.nodes[&world.machines[old].id.unwrap()].quarantined;
+            assert_eq!(folders.len(), quarantines, "{folders:?}");
             (old, new) = (new, old);
         }
     });
