@@ -77,6 +77,23 @@ impl ReplicaHandle {
         blocking(move || handle.with(read)).await
     }
 
+    /// Pins an MVCC snapshot. Its rows are read when they are sent.
+    async fn snapshot(&self) -> io::Result<Snapshot> {
+        // Both under one lock: openraft builds beside an installation, which closes the file, and an error would be fatal.
+        let pinned = self.read(|replica| {
+            let copy = replica.snapshot()?;
+            Ok((copy.members()?, copy))
+        });
+        let (members, copy) = pinned.await?;
+        Ok(Snapshot {
+            meta: Meta {
+                last_log_id: log_id(copy.state().last),
+                last_membership: stored_members(members)?,
+            },
+            snapshot: SnapshotData::Outgoing(Box::new(copy)),
+        })
+    }
+
     /// Starts to receive a snapshot into a separate file.
     pub fn receive(
         &self,
@@ -157,25 +174,13 @@ impl StateMachine {
     }
 }
 
-fn snapshot(copy: RaftSnapshot) -> io::Result<Snapshot> {
-    let members = copy.members().map_err(io::Error::other)?;
-    Ok(Snapshot {
-        meta: Meta {
-            last_log_id: log_id(copy.state().last),
-            last_membership: stored_members(members)?,
-        },
-        snapshot: SnapshotData::Outgoing(Box::new(copy)),
-    })
-}
-
 pub(crate) struct SnapshotBuilder(ReplicaHandle);
 
 impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
     type SnapshotData = SnapshotData;
 
-    /// Only pins an MVCC snapshot. The rows are read when they are sent.
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        snapshot(self.0.read(Replica::snapshot).await?)
+        self.0.snapshot().await
     }
 }
 
@@ -230,9 +235,8 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
-        let copy = self.handle.read(Replica::snapshot).await?;
-        let has_any = copy.state().last.index.as_u64() > 0;
-        has_any.then(|| snapshot(copy)).transpose()
+        let snapshot = self.handle.snapshot().await?;
+        Ok(snapshot.meta.last_log_id.is_some().then_some(snapshot))
     }
 }
 
@@ -244,6 +248,7 @@ mod tests {
 
     use bonsaidb_store::{Content, EntryId, Options, Step};
     use bonsaidb_testkit::disk::{Faults, FaultyFolder};
+    use futures_util::FutureExt;
 
     use super::*;
     use crate::tasks::THREAD_NAME;
@@ -298,6 +303,31 @@ mod tests {
                 "{operation}"
             );
         }
+    }
+
+    #[test]
+    fn an_installation_does_not_fail_a_snapshot_that_is_being_built() {
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .max_blocking_threads(1) // The installation follows the read.
+            .build()
+            .unwrap();
+        let [source, mut machine] = [0, 1].map(|seed| machine(&FaultyFolder::new(seed)));
+        let handle = machine.handle.clone();
+        let state = source.handle.get().snapshot().unwrap().state();
+        let copy = SnapshotData::Incoming(Box::new(handle.receive(state).unwrap()));
+        runtime.block_on(async {
+            let mut builder = machine.get_snapshot_builder().await;
+            let mut build = Box::pin(builder.build_snapshot());
+            {
+                let _delayed = sync::write(&handle.replica);
+                assert!(build.as_mut().now_or_never().is_none());
+            }
+            machine
+                .install_snapshot(&Meta::default(), copy)
+                .await
+                .unwrap();
+            build.await.unwrap();
+        });
     }
 
     #[test]
