@@ -7,6 +7,7 @@
 //! 1. No transaction but a deletion is admitted while the reserve cannot be refilled.
 //! 2. While space is scarce, the WAL stays so short that its checkpoint fits.
 
+use std::io;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex};
@@ -29,7 +30,7 @@ const SCARCE_BYTES: u64 = 256 << 20;
 const SCARCE_WAL_BYTES_MAX: u64 = 4 << 20;
 /// With less than this, the disk counts as full.
 const FULL_BYTES: u64 = 16 << 20;
-/// The WAL bytes between two measurements.
+/// The WAL bytes between two measurements. A larger transaction is measured before it is written.
 const MEASURE_BYTES: u64 = 128 << 10;
 
 /// The purpose of a loan, which decides how much of the reserve it must leave to the others.
@@ -125,6 +126,28 @@ impl DiskSpace {
         is_full
     }
 
+    /// Announces a transaction. If it is large for the free space, room is made first.
+    pub fn announce(&self, bytes: u64) {
+        if bytes >= MEASURE_BYTES && bytes > free_bytes(&*self.folder) / 3 {
+            self.is_due.store(true, Relaxed);
+        }
+    }
+
+    /// Fails unless a transaction fits twice: into the WAL, and into a file whose free pages have `unused_bytes`.
+    pub fn check_fit(&self, bytes: u64, unused_bytes: impl FnOnce() -> u64) -> Result<()> {
+        if bytes < MEASURE_BYTES {
+            return Ok(());
+        }
+        let free = free_bytes(&*self.folder);
+        if 2 * bytes <= free || 2 * bytes - unused_bytes().min(bytes) <= free {
+            return Ok(());
+        }
+        let message =
+            format!("a transaction of {bytes} bytes needs twice that, and {free} are free");
+        let cause = io::Error::new(io::ErrorKind::StorageFull, message);
+        Err(self.folder.error(WRITE, "", cause))
+    }
+
     /// Records a write to the WAL.
     pub fn record_logged(&self, bytes: u64) {
         let logged = self.logged_bytes.fetch_add(bytes, Relaxed) + bytes;
@@ -195,12 +218,15 @@ impl DiskSpace {
 
     fn fill(&self, full_bytes: &mut u64, wanted: u64) -> Result<()> {
         let (file, bytes) = self.open_reserve(full_bytes)?;
-        for offset in (bytes..wanted.max(*full_bytes)).step_by(STEP_BYTES) {
+        let end = wanted.max(*full_bytes);
+        for offset in (bytes..end).step_by(STEP_BYTES) {
             // A file system that compresses would store no zeros.
             let numbers = (offset..).take(STEP_BYTES / 16);
             let noise = numbers
                 .map(|number| twox_hash::XxHash3_128::oneshot(&number.to_le_bytes()).to_le_bytes());
-            file.write(offset, noise.collect::<Vec<_>>().as_flattened())
+            let mut noise = noise.collect::<Vec<_>>().into_flattened();
+            noise.truncate(usize::try_from(end - offset).unwrap_or(STEP_BYTES));
+            file.write(offset, &noise)
                 .map_err(|cause| self.folder.error(WRITE, PATH, cause))?;
         }
         Ok(())

@@ -41,6 +41,26 @@ fn a_full_disk_is_reported_and_writing_resumes() {
     drop(store);
 }
 
+#[test]
+fn a_large_transaction_must_fit_into_the_wal_and_the_file() {
+    let folder = Arc::new(FaultyFolder::new(0));
+    let (_store, database) = open_with(&folder, Options::default()).unwrap();
+    let table = database.table("things").unwrap();
+    put(&database, table, b"a", b"1");
+    folder.set_faults(Faults {
+        capacity_bytes: Some(folder.used_bytes() + 3_400_000),
+        ..Faults::default()
+    });
+    let error = try_put(&database, table, b"b", &vec![1; 2_000_000]).unwrap_err();
+    assert!(error.is_disk_full(), "{error}");
+    assert!(error.to_string().contains("needs twice that"), "{error}");
+    assert_eq!(get(&database, table, b"b"), None);
+    put(&database, table, b"b", &vec![1; 1_400_000]);
+    // Regression: it grew in whole steps, and a later opening kept that size.
+    let reserve = folder.content("_log/reserve").unwrap().len();
+    assert_eq!(reserve / 1_000, 1_400 / 8);
+}
+
 /// Regression: the segments of a rejected transaction were truncated while some of its writes were unsynced. A power
 /// loss could reorder the two, and leave a segment with an invalid length or end. Closing after a rejection had the
 /// same bug.

@@ -109,6 +109,12 @@ fn a_reopened_reserve_is_kept_for_deletions() {
     fill_and_delete(10_080_003);
 }
 
+/// Regression: the WAL accepted a transaction whose checkpoint did not fit, even after half of the documents were deleted.
+#[test]
+fn a_transaction_needs_room_for_its_checkpoint() {
+    fill_and_delete(10_200_011);
+}
+
 fn fill_and_delete(seed: u64) {
     let (mut workload, mut disk) = (Workload::new(seed), FaultyFolder::new(seed));
     let capacity = (3 << 20) + workload.random.below(2 << 20);

@@ -123,12 +123,9 @@ impl Instance {
             let is_deletion = draft.uses_reserve;
             has_made_room |= is_deletion && draft.has_snapshot && may_block;
             if !draft.is_empty() {
-                if !has_made_room
-                    && self
-                        .checkpointer
-                        .space()
-                        .is_some_and(|space| space.is_due(is_deletion))
-                {
+                let space = self.checkpointer.space();
+                space.inspect(|space| space.announce(draft.added_bytes()));
+                if !has_made_room && space.is_some_and(|space| space.is_due(is_deletion)) {
                     if !may_block {
                         return Err(Error::WouldBlock);
                     }
@@ -204,16 +201,24 @@ impl Instance {
         {
             return Err(error);
         }
-        match space {
-            Some(space) if space.is_full() && !is_derived && !draft.uses_reserve => {
-                space.refill_reserve().map_err(|error| {
-                    space.record_error(&error);
-                    Error::commit_failed(&self.name, &Arc::new(error))
-                })?;
-            }
-            _ => {}
+        let Some(space) = space.filter(|_| !is_derived && !draft.uses_reserve) else {
+            return Ok(());
+        };
+        let refuse = |error| {
+            space.record_error(&error);
+            Error::commit_failed(&self.name, &Arc::new(error))
+        };
+        if space.is_full() {
+            space.refill_reserve().map_err(refuse)?;
         }
-        Ok(())
+        let unused_bytes = || {
+            let btree = Arc::clone(&self.pipeline.last_published().stored.btree);
+            let used = btree.used_bytes();
+            used.map_or(0, |used| btree.end_bytes().saturating_sub(used))
+        };
+        space
+            .check_fit(draft.added_bytes(), unused_bytes)
+            .map_err(refuse)
     }
 
     /// Waits for an expected election, and returns whether this node leads. `deadline` spans all attempts.

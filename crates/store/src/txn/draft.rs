@@ -110,6 +110,18 @@ impl Draft {
         }
     }
 
+    /// Returns the size of the rows that a transaction other than a deletion writes, or 0.
+    pub(crate) fn added_bytes(&self) -> u64 {
+        if self.kind != WriteKind::Transaction || self.uses_reserve {
+            return 0;
+        }
+        let appended = self
+            .appends
+            .iter()
+            .map(|one| one.key.len() + one.value.len());
+        (self.writes.bytes() + appended.sum::<usize>()) as u64
+    }
+
     /// Validates the draft against a write set admitted after its plan began. Returns false on a conflict.
     fn validate_against(&mut self, newer: &Writes) -> bool {
         for (table, keys) in self.read_set.tables() {
