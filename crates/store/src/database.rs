@@ -179,7 +179,7 @@ impl Database {
             .is_some_and(|space| space.is_due(true))
             && self.inner.check_write().is_ok()
         {
-            self.inner.make_room(false);
+            self.inner.make_room(true);
         }
     }
 

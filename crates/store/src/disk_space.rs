@@ -115,6 +115,7 @@ impl DiskSpace {
     /// Records that no more space is to be had from this number of [deletions](Self::deletions).
     pub fn record_freed(&self, deletions: u64) {
         self.freed_deletions.fetch_max(deletions, Relaxed);
+        self.is_due.store(false, Relaxed);
     }
 
     /// Records a failed write, and returns whether the disk was full.
@@ -160,7 +161,7 @@ impl DiskSpace {
         }
     }
 
-    /// Records the end of a round of making room.
+    /// Records the end of a round of making room. The next one is due until the deletions are [freed](Self::record_freed).
     pub fn record_room(&self) {
         let free = self
             .refill_reserve()
@@ -171,7 +172,7 @@ impl DiskSpace {
         }
         self.is_full.store(is_full, Relaxed);
         self.logged_bytes.store(0, Relaxed);
-        self.is_due.store(false, Relaxed);
+        self.is_due.store(self.has_deletions(), Relaxed);
     }
 
     /// Opens the reserve, and returns its present size.

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
+use std::time::Duration;
 
 use bonsaidb_store::{Database, Error, LogIndex, Options, Store};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
@@ -59,6 +60,51 @@ fn a_large_transaction_must_fit_into_the_wal_and_the_file() {
     // Regression: it grew in whole steps, and a later opening kept that size.
     let reserve = folder.content("_log/reserve").unwrap().len();
     assert_eq!(reserve / 1_000, 1_400 / 8);
+}
+
+/// Regression: while an indexer's snapshot pinned the pages that they freed, deletions used up the reserve.
+#[test]
+fn deletions_wait_for_a_brief_reader() {
+    let folder = Arc::new(FaultyFolder::new(0));
+    let (_store, database) = open_with(&folder, Options::default()).unwrap();
+    let table = database.table("things").unwrap();
+    let keys = (0..1_000_u16)
+        .map(|number| number.reverse_bits().to_be_bytes().repeat(200))
+        .collect::<Vec<_>>();
+    let write = database.transact(|plan| {
+        for key in &keys {
+            plan.put(table, key.clone(), vec![1; 1_000]);
+        }
+        Ok::<_, Error>(())
+    });
+    write.unwrap();
+    database.compact().unwrap();
+    folder.set_faults(Faults {
+        capacity_bytes: Some(folder.used_bytes()),
+        ..Faults::default()
+    });
+    let filler = |number: u32| try_put(&database, table, &number.to_be_bytes(), &[1; 10_000]);
+    // A refusal makes the next write free the WAL.
+    let mut refusals = (0..1_000).filter_map(|number| filler(number).err());
+    is_refused(&refusals.nth(5).unwrap());
+    let (reader, (progress, progressed)) = (database.snapshot().unwrap(), mpsc::channel());
+    let reading = thread::spawn(move || {
+        while progressed.recv_timeout(Duration::from_millis(300)).is_ok() {}
+        drop(reader);
+    });
+    for keys in keys.chunks(20) {
+        let deletion = database.transact(|plan| {
+            plan.use_reserve();
+            for key in keys {
+                plan.delete(table, key.clone());
+            }
+            Ok::<_, Error>(())
+        });
+        deletion.unwrap();
+        let _ = progress.send(());
+    }
+    reading.join().unwrap();
+    put(&database, table, b"a", &vec![1; 200_000]);
 }
 
 /// Regression: the segments of a rejected transaction were truncated while some of its writes were unsynced. A power

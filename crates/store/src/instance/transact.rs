@@ -130,7 +130,7 @@ impl Instance {
                         return Err(Error::WouldBlock);
                     }
                     drop((draft, head)); // The plan pins pages.
-                    self.make_room(kind == WriteKind::Transaction && !is_deletion);
+                    self.make_room(kind == WriteKind::Transaction);
                     (stall, has_made_room) = (self.await_checkpoint()?, true);
                     continue;
                 }
@@ -171,7 +171,7 @@ impl Instance {
         }
     }
 
-    /// Frees space on a full disk. Indexers and deletions do not wait for readers: they may hold a snapshot themselves.
+    /// Frees space on a full disk. Indexers do not wait for readers: they hold a snapshot themselves.
     pub(crate) fn make_room(&self, awaits_readers: bool) {
         match self.pipeline.wal() {
             Some((wal, _)) if awaits_readers => make_room(&self.file.cache, wal),
