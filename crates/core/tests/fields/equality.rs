@@ -179,7 +179,8 @@ fn values_with_one_form_compare_and_group() {
         ],
     );
     assert_refused(key("10", "texts"), "`HashSet`");
-    for name in ["code", "utc", "uuid", "plain"] {
+    for name in ["code", "utc", "uuid"] {
         key("10", name).unwrap();
     }
+    assert_eq!(key("10", "plain").is_ok(), cfg!(feature = "chrono"));
 }
