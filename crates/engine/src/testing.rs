@@ -42,6 +42,16 @@ impl TestDatabase {
         Self::open_in::<S>(self.storage, |_| {})
     }
 
+    /// Opens the successor of the engine, whose background work goes on.
+    pub fn successor<S: Schema>(&self) -> Self {
+        let schematic = Arc::new(S::schematic().unwrap());
+        let engine = Engine::open("test", &schematic, &self.store, &self.options, Some(self));
+        Self {
+            engine: Arc::new(engine.unwrap()),
+            storage: self.storage.clone(),
+        }
+    }
+
     pub fn open_in<S: Schema>(storage: Store, configure: impl FnOnce(&mut EngineOptions)) -> Self {
         let mut options = EngineOptions {
             id_filter: None,

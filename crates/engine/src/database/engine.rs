@@ -75,6 +75,9 @@ impl Engine {
         options: &EngineOptions,
         outdated: Option<&Self>,
     ) -> Result<Self> {
+        if let Some(outdated) = outdated {
+            outdated.housekeeper.trimmer.retire();
+        }
         if outdated.is_none() && store.lacks_last_writes()? {
             tracing::warn!(
                 db.namespace = name,

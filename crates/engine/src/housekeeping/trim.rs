@@ -1,7 +1,7 @@
 //! Background deletion of old rows from the change logs, the transaction log, the undo log and the idempotency records.
 
 use std::ops::Bound;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, TryLockError};
 
 use bonsaidb_store::{Plan, Scope, TableId};
@@ -29,6 +29,8 @@ pub struct Trimmer {
     indexes: Indexes,
     /// Held while trimming.
     trimming: Mutex<()>,
+    /// Set once another engine may use the database.
+    is_retired: AtomicBool,
     /// The size of the history at the last warning.
     history_warned_bytes: AtomicU64,
 }
@@ -39,12 +41,18 @@ impl Trimmer {
             context,
             indexes,
             trimming: Mutex::default(),
+            is_retired: AtomicBool::new(false),
             history_warned_bytes: AtomicU64::new(0),
         }
     }
 
     pub(super) fn is_running(&self) -> bool {
         matches!(self.trimming.try_lock(), Err(TryLockError::WouldBlock))
+    }
+
+    /// Leaves the change logs to the next engine, whose indexes this one does not know. Queued trims may still run.
+    pub fn retire(&self) {
+        self.is_retired.store(true, Ordering::SeqCst);
     }
 
     /// Deletes changes that no index needs, obsolete auxiliary rows of indexes, and records past their retention.
@@ -65,6 +73,10 @@ impl Trimmer {
     /// Deletes the changes and the replaced rows that no index needs.
     pub(super) fn trim_change_logs(&self) -> Result<()> {
         let end = ChangePosition::after(self.context.store.snapshot()?.index());
+        // In this order, the new indexes of the next engine begin at `end` or later.
+        if self.is_retired.load(Ordering::SeqCst) {
+            return Ok(());
+        }
         for collection in self.context.collections.values() {
             let (mut changes, mut replaced) = (end, end);
             for index in self.indexes.iter() {

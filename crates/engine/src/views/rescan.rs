@@ -148,6 +148,22 @@ mod tests {
         change_log::count(&snapshot, collection.changes, ChangePosition::default()).unwrap()
     }
 
+    /// Regression: a queued trim knew only the indexes of its own engine.
+    #[test]
+    fn a_predecessor_trims_no_changes_of_its_successor() {
+        #[derive(Debug, Serialize, Deserialize, Collection)]
+        #[collection(name = "notes")]
+        struct Unindexed(u32);
+
+        let predecessor = TestDatabase::open::<Unindexed>();
+        let db = predecessor.successor::<Note>();
+        db.push([Note(1)]);
+        assert_eq!(db.keys(&Notes, AccessPolicy::UpdateBefore), [1]);
+        db.push([Note(2)]);
+        predecessor.housekeeper.trimmer.trim().unwrap();
+        assert_eq!(db.keys(&Notes, AccessPolicy::UpdateBefore), [1, 2]);
+    }
+
     /// Regression: an unqueried lazy view retained the change log forever.
     #[test]
     fn a_view_that_is_far_behind_retains_no_changes_and_rescans() {

@@ -78,6 +78,7 @@ impl<'a, H: Host> StagedDatabase<'a, H> {
         // A crash after the first of these leaves a complete database, which `Storage::recover` lists. Shards go first,
         // because their names reveal the other parts.
         for (_, part) in self.parts.iter().rev() {
+            part.housekeeper.trimmer.retire();
             set_unfinished(&part.store, false)?;
         }
         let (true, Some(cluster)) = (REPLICATION, self.catalog.host.placement()) else {
@@ -119,6 +120,43 @@ impl<H> Drop for StagedDatabase<'_, H> {
             }
             part.close(); // The first use reopens it with its views.
             state.is_staged = false;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::connection::StorageConnection;
+    use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
+    use serde::{Deserialize, Serialize};
+
+    use super::*;
+    use crate::Storage;
+    use crate::config::{Builder, StorageConfiguration};
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "notes")]
+    #[index(day)]
+    struct Note {
+        day: u32,
+    }
+
+    /// Regression: a trim that the restore had queued ran late, and the indexes never saw the writes before it.
+    #[test]
+    fn a_late_trim_of_the_staged_engine_keeps_the_changes_of_the_published_one() {
+        let configuration = StorageConfiguration::default().memory_only();
+        let storage = Storage::open(configuration.with_schema::<Note>().unwrap()).unwrap();
+        let schematic = Note::schematic().unwrap();
+        let mut staged = StagedDatabase::new(storage.catalog());
+        let part = staged.add("notes", &schematic, false).unwrap().unwrap();
+        staged.publish("notes", &schematic.name, 1, &[]).unwrap();
+        drop(staged);
+
+        let db = storage.database::<Note>("notes").unwrap();
+        for day in 1..=3 {
+            Note { day }.push_into(&db).unwrap();
+            part.housekeeper.trimmer.trim().unwrap();
+            assert_eq!(Note::by_day(&db).query().unwrap().len(), day as usize);
         }
     }
 }

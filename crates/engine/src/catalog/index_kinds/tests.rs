@@ -308,8 +308,7 @@ fn a_dropped_index_is_rebuilt_in_the_background() {
 #[test]
 fn a_successor_engine_shares_the_index() {
     let db = two_articles();
-    let successor =
-        crate::Engine::open("test", &db.schematic, &db.store, &db.options, Some(&db)).unwrap();
+    let successor = db.successor::<Article>();
     let [old, new] =
         [&db.indexes, &successor.indexes].map(|indexes| indexes.iter().next().unwrap());
     assert!(Arc::ptr_eq(old, new));
