@@ -3,7 +3,7 @@
 //! The new index is built in the next generation of tables, and one write set swaps them in. Until then, stale reads
 //! use the old index. An interrupted rebuild is dropped at the next opening, and starts again.
 
-use bonsaidb_store::{Plan, Scope, Snapshot};
+use bonsaidb_store::{self as store, Plan, Read, Scope, Snapshot};
 
 use crate::index::Batch;
 use crate::tables::{drop_tables, has_at_most};
@@ -22,7 +22,8 @@ impl Indexer<'_> {
                 && !has_at_most(snapshot, self.collection.documents, BULK_LOAD_MIN)?)
     }
 
-    /// Rebuilds the index from a restarted `state`. Changes nothing if the disk cannot hold both generations.
+    /// Rebuilds the index from a restarted `state`. Changes nothing if the disk cannot hold both generations, or if
+    /// the opening of a successor engine drops the new one.
     pub fn rebuild(&mut self, mut state: State) -> Result<()> {
         let (index, store) = (self.index, &self.context.store);
         let before = index.tables()?;
@@ -37,6 +38,7 @@ impl Indexer<'_> {
         let rebuilt = self.fill(tables, state).and_then(|state| {
             index.swap_tables(tables, || {
                 store.derive(|plan| {
+                    plan.get(tables.entries, &[])?; // It fails if they are dropped.
                     plan.put(
                         index.states,
                         index.state_key.clone(),
@@ -51,11 +53,11 @@ impl Indexer<'_> {
         };
         // If this fails, the next opening does it.
         let _ = store.derive(|plan| drop_all(plan, tables));
-        if error.is_refused_write() || matches!(&error, Error::Store(error) if error.is_disk_full())
-        {
-            Ok(())
-        } else {
-            Err(error)
+        match error {
+            Error::Store(store::Error::TableMissing { .. }) => Ok(()),
+            Error::Store(error) if error.is_disk_full() => Ok(()),
+            error if error.is_refused_write() => Ok(()),
+            error => Err(error),
         }
     }
 
@@ -85,6 +87,7 @@ mod tests {
 
     use bonsaidb_core::connection::{AccessPolicy, SerializedQueryKey, Sort};
     use bonsaidb_core::document::{CollectionDocument, Emit};
+    use bonsaidb_core::schema::view::map::Mappings;
     use bonsaidb_core::schema::{
         Collection, CollectionMapReduce, ReduceResult, View, ViewMapResult, ViewMappedValue,
         ViewSchema,
@@ -106,7 +109,12 @@ mod tests {
     #[view(collection = Note, key = u64, value = u64, name = "notes")]
     struct Notes;
 
-    /// A query that runs once, within the map function.
+    /// The least content of a note without a mapping.
+    const UNMAPPED: u64 = 1 << 40;
+
+    /// Held by each test, since they share the hook.
+    static RUNNING: Mutex<()> = Mutex::new(());
+    /// A function that runs once, within the map function.
     static REBUILD_HOOK: Mutex<Option<Box<dyn FnOnce() + Send>>> = Mutex::new(None);
     /// The content of a note that cannot be mapped.
     static REFUSED: AtomicU64 = AtomicU64::new(u64::MAX);
@@ -118,6 +126,9 @@ mod tests {
                 hook();
             }
             assert_ne!(record_dirty.contents.0, REFUSED.load(Ordering::Relaxed));
+            if record_dirty.contents.0 >= UNMAPPED {
+                return Ok(Mappings::none());
+            }
             record_dirty
                 .header
                 .emit_key_and_value(record_dirty.contents.0, 1)
@@ -146,8 +157,28 @@ mod tests {
         assert_eq!(db.reduce::<Notes>(query), 1);
     }
 
+    /// Regression: the query failed, and the view could be left without tables.
+    #[test]
+    fn a_successor_engine_may_open_during_a_rebuild() {
+        let _running = lock(&RUNNING);
+        // Without mappings, the swap is the first to meet the dropped tables.
+        for first in [UNMAPPED, NOTES] {
+            let db = TestDatabase::open::<Note>();
+            overwrite(&db, 0);
+            check(&db, AccessPolicy::UpdateBefore, 0);
+            overwrite(&db, first);
+            let outdated = db.clone();
+            *lock(&REBUILD_HOOK) = Some(Box::new(move || drop(outdated.successor::<Note>())));
+            let keys = db.keys(&Notes, AccessPolicy::UpdateBefore);
+            assert!(keys.into_iter().eq(first..(first + NOTES).min(UNMAPPED)));
+            overwrite(&db, 5);
+            check(&db, AccessPolicy::UpdateBefore, 5);
+        }
+    }
+
     #[test]
     fn stale_reads_use_the_old_index_during_a_rebuild() {
+        let _running = lock(&RUNNING);
         let db = TestDatabase::open::<Note>();
         overwrite(&db, 0);
         check(&db, AccessPolicy::UpdateBefore, 0);

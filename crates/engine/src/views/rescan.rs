@@ -47,8 +47,13 @@ fn schedule_rescan(index: &ViewIndex, context: &Context) -> Result<Option<State>
     }
     let state = state.map(|state| state.rescan(&snapshot));
     if let Some(state) = &state {
+        let entries = index.tables()?.entries;
         context.store.derive(|plan| {
-            plan.put(index.states, index.state_key.clone(), state.encode());
+            // After a rename, the state is that of the successor's instance, which has a flight of its own.
+            plan.guard(index.states, &index.state_key);
+            if plan.has_table(entries) {
+                plan.put(index.states, index.state_key.clone(), state.encode());
+            }
             Ok::<_, Error>(())
         })?;
     }
@@ -112,11 +117,14 @@ mod tests {
         Collection, CollectionMapReduce, ReduceResult, View, ViewMapResult, ViewMappedValue,
         ViewSchema,
     };
+    use bonsaidb_store::{Plan, Scope};
     use bonsaidb_testkit::disk::Random;
     use serde::{Deserialize, Serialize};
 
     use super::*;
     use crate::testing::{TestDatabase, all};
+    use crate::views::reset;
+
     #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
     #[collection(name = "notes", views = [Notes])]
     struct Note(u32);
@@ -162,6 +170,23 @@ mod tests {
         db.push([Note(2)]);
         predecessor.housekeeper.trimmer.trim().unwrap();
         assert_eq!(db.keys(&Notes, AccessPolicy::UpdateBefore), [1, 2]);
+    }
+
+    /// Regression: a trim that was under way moved it past changes that the successor's build needed.
+    #[test]
+    fn a_replaced_instance_leaves_the_cursor_alone() {
+        let (outdated, name) = (TestDatabase::open::<Note>(), Notes.view_name());
+        overwrite(&outdated, 10, 0);
+        outdated.options.jobs.stop();
+        let (schematic, store) = (&outdated.schematic, &outdated.store);
+        let reset = |plan: &mut Plan<'_>| reset(plan, schematic, &name.collection, Scope::Node);
+        store.derive(reset).unwrap();
+        let db = outdated.successor::<Note>();
+        let state = || db.view(&name).unwrap().state(&store.snapshot().unwrap());
+        let before = state().unwrap();
+        overwrite(&db, 10, 1);
+        schedule_rescan(outdated.view(&name).unwrap(), &outdated).unwrap();
+        assert_eq!(state().unwrap(), before);
     }
 
     /// Regression: an unqueried lazy view retained the change log forever.
