@@ -37,27 +37,24 @@ pub fn first_change_needed(
     Ok(state.map(|state| state.cursor.next_change))
 }
 
-/// Restarts the cursor, unless an update is running. Returns the state.
+/// Restarts the cursor, unless an update is running. Returns the stored state.
 fn schedule_rescan(index: &ViewIndex, context: &Context) -> Result<Option<State>> {
     let flight = index.updates.try_begin();
     let snapshot = context.store.snapshot()?;
     let state = index.state(&snapshot)?;
-    if flight.is_none() {
+    let (Some(_), Some(stored)) = (&flight, &state) else {
         return Ok(state);
-    }
-    let state = state.map(|state| state.rescan(&snapshot));
-    if let Some(state) = &state {
-        let entries = index.tables()?.entries;
-        context.store.derive(|plan| {
-            // After a rename, the state is that of the successor's instance, which has a flight of its own.
-            plan.guard(index.states, &index.state_key);
-            if plan.has_table(entries) {
-                plan.put(index.states, index.state_key.clone(), state.encode());
-            }
-            Ok::<_, Error>(())
-        })?;
-    }
-    Ok(state)
+    };
+    let (restarted, entries) = (stored.clone().rescan(&snapshot), index.tables()?.entries);
+    context.store.derive(|plan| {
+        // After a rename, the state is that of the successor's instance, which has a flight of its own.
+        plan.guard(index.states, &index.state_key);
+        if !plan.has_table(entries) {
+            return Ok::<_, Error>(state.clone());
+        }
+        plan.put(index.states, index.state_key.clone(), restarted.encode());
+        Ok(Some(restarted.clone()))
+    })
 }
 
 fn is_far_behind(
@@ -185,7 +182,8 @@ mod tests {
         let state = || db.view(&name).unwrap().state(&store.snapshot().unwrap());
         let before = state().unwrap();
         overwrite(&db, 10, 1);
-        schedule_rescan(outdated.view(&name).unwrap(), &outdated).unwrap();
+        let reported = schedule_rescan(outdated.view(&name).unwrap(), &outdated);
+        assert_eq!(reported.unwrap(), before);
         assert_eq!(state().unwrap(), before);
     }
 
