@@ -1,6 +1,6 @@
 //! A wall-clock timer on the job pool, which runs one task at the earliest requested time. Runs never overlap.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 pub use bonsaidb_store::environment::unix_time as now;
@@ -14,17 +14,17 @@ const TICK_NANOS: u32 = 100_000_000;
 const SLEEP_MAX: Duration = Duration::from_secs(10);
 
 /// A task, which returns the time of its next run.
-type Task = Box<dyn Fn() -> Option<Duration> + Send + Sync>;
+type Task = Arc<dyn Fn() -> Option<Duration> + Send + Sync>;
 
 /// The timer. It stops when it is dropped.
 pub struct Alarm {
     jobs: Arc<Jobs>,
-    task: OnceLock<Task>,
     state: Latch<State>,
 }
 
 #[derive(Default)]
 struct State {
+    task: Option<Task>,
     due: Option<Duration>,
     /// The time of the queued job that counts. Other queued jobs are obsolete.
     wakes_at: Option<Instant>,
@@ -35,14 +35,13 @@ impl Alarm {
     pub fn new(jobs: Arc<Jobs>) -> Arc<Self> {
         Arc::new(Self {
             jobs,
-            task: OnceLock::new(),
             state: Latch::default(),
         })
     }
 
-    /// Installs the task, and schedules its first run.
+    /// Installs or replaces the task, and schedules its first run.
     pub fn start(self: &Arc<Self>, task: Task) {
-        self.task.get_or_init(|| task);
+        self.state.lock().task = Some(task);
         self.request(Duration::ZERO);
     }
 
@@ -51,7 +50,7 @@ impl Alarm {
         let rest = TICK_NANOS - time.subsec_nanos() % TICK_NANOS;
         let time = time.saturating_add(Duration::new(0, rest));
         let mut state = self.state.lock();
-        if self.task.get().is_some() && state.due.is_none_or(|due| time < due) {
+        if state.task.is_some() && state.due.is_none_or(|due| time < due) {
             state.due = Some(time);
             self.queue(&mut state);
         }
@@ -77,8 +76,9 @@ impl Alarm {
         }
         if state.due.take_if(|due| *due <= now()).is_some() {
             state.is_running = true;
+            let task = state.task.clone();
             drop(state);
-            if let Some(next) = self.task.get().and_then(|task| task()) {
+            if let Some(next) = task.and_then(|task| task()) {
                 self.request(next);
             }
             state = self.state.lock();

@@ -216,7 +216,12 @@ impl Engine {
             .collect_lite_map();
         let key_value = Arc::new(KeyValueStore::new(&context, snapshot));
         Ok(Self {
-            writer: Writer::new(Arc::clone(&context), Arc::clone(&key_value), &views),
+            writer: Writer::new(
+                Arc::clone(&context),
+                Arc::clone(&key_value),
+                &views,
+                outdated.map(|old| &old.writer),
+            ),
             housekeeper: Housekeeper::new(
                 &context,
                 &indexes,

@@ -44,7 +44,7 @@ pub(super) fn start(engine: &Arc<Engine>) {
         let (weak, sweepers) = (Arc::downgrade(engine), Mutex::new(sweepers));
         // Runs never overlap, so the lock is always free.
         let task = move || run(&*weak.upgrade()?, &mut sweepers.lock().ok()?);
-        engine.writer.expiry_alarm.start(Box::new(task));
+        engine.writer.expiry_alarm.start(Arc::new(task));
     }
 }
 
@@ -186,4 +186,41 @@ impl Sweeper {
 /// Whether other documents may be deleted in spite of this error.
 fn is_of_document(error: &Error) -> bool {
     matches!(error, Error::Core(_)) || error.is_damaged_data()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::{Instant, SystemTime};
+
+    use bonsaidb_core::schema::Collection;
+    use serde::{Deserialize, Serialize};
+
+    use super::*;
+    use crate::testing::TestDatabase;
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "tickets")]
+    struct Ticket {
+        #[expires]
+        until: SystemTime,
+    }
+
+    /// Regression: it woke the sweeper of its own engine, which had stopped.
+    #[test]
+    fn a_late_write_of_a_predecessor_wakes_the_sweeper_of_its_successor() {
+        // Like an outdated engine, one that is not started does not sweep.
+        let predecessor = TestDatabase::open::<Ticket>().successor::<Ticket>();
+        let db = predecessor.successor::<Ticket>();
+        db.start(|| {}, || {}).unwrap();
+        let documents = db.collection(&Ticket::collection_name()).unwrap().documents;
+        // The first run needs no request.
+        for _ in 0..3 {
+            let (until, deadline) = (SystemTime::now(), Instant::now() + BACKOFF);
+            predecessor.push([Ticket { until }]);
+            while has_rows(&db.store.snapshot().unwrap(), documents).unwrap() {
+                assert!(Instant::now() < deadline, "the ticket is still stored");
+                std::thread::sleep(Duration::from_millis(10));
+            }
+        }
+    }
 }

@@ -121,6 +121,9 @@ impl Housekeeper {
             is_scheduled: AtomicBool::new(false),
             trim_at: AtomicU64::new(0),
         });
+        if let Some(previous) = previous {
+            previous.repairer.retire();
+        }
         *lock(&this.current) = Arc::downgrade(&this);
         context.observer.get_or_init(|| Arc::downgrade(&this) as _);
         this

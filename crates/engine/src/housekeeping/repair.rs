@@ -1,6 +1,6 @@
 //! The online repair of damaged index pages, and the retry of the requests that have met them.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use bonsaidb_core as core;
@@ -20,6 +20,8 @@ pub struct Repairer {
     repairing: Mutex<()>,
     /// The number of pages that were replaced.
     repairs: AtomicU64,
+    /// Set once the next engine has opened.
+    is_retired: AtomicBool,
 }
 
 impl Repairer {
@@ -29,7 +31,13 @@ impl Repairer {
             indexes,
             repairing: Mutex::default(),
             repairs: AtomicU64::new(0),
+            is_retired: AtomicBool::new(false),
         }
+    }
+
+    /// Leaves the repairs to the next engine, whose indexes this one does not know. Call it after the opening, which may need a repair.
+    pub(super) fn retire(&self) {
+        self.is_retired.store(true, Ordering::SeqCst);
     }
 
     /// Replaces the damaged pages that were found, and logs those that it cannot.
@@ -39,7 +47,12 @@ impl Repairer {
             return;
         }
         let _repairing = lock(&self.repairing);
-        for page in context.store.damaged_pages().unwrap_or_default() {
+        let pages = context.store.damaged_pages().unwrap_or_default();
+        // In this order, none of them has rows of the next engine's indexes.
+        if self.is_retired.load(Ordering::SeqCst) {
+            return;
+        }
+        for page in pages {
             match self.replace(page) {
                 Ok(true) => _ = self.repairs.fetch_add(1, Ordering::AcqRel),
                 Ok(false) => tracing::error!(
@@ -139,5 +152,76 @@ fn may_be_repairable(error: &Error) -> bool {
         Error::Core(core::Error::Storage { kind, .. }) => *kind == core::StorageErrorKind::Damaged,
         Error::Store(store::Error::TableMissing { .. }) => true,
         _ => error.is_damaged_page(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::connection::AccessPolicy;
+    use bonsaidb_core::document::{CollectionDocument, Emit};
+    use bonsaidb_core::schema::{Collection, CollectionMapReduce, View, ViewMapResult, ViewSchema};
+    use bonsaidb_store::{Folder, MemoryFolder, OpenMode, Options, Store};
+    use serde::{Deserialize, Serialize};
+
+    use super::*;
+    use crate::tables::has_at_most;
+    use crate::testing::TestDatabase;
+
+    const NOTES: u32 = 5_000;
+    /// Only the entry in the middle of the view has it.
+    const MARKER: &str = "in the middle";
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "notes")]
+    struct Unindexed(u32);
+
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "notes", views = [Notes])]
+    struct Note(u32);
+
+    #[derive(Clone, Debug, View, ViewSchema)]
+    #[view(collection = Note, key = u32, value = String, name = "notes")]
+    struct Notes;
+
+    impl CollectionMapReduce for Notes {
+        fn map<'doc>(&self, note: CollectionDocument<Note>) -> ViewMapResult<'doc, Self> {
+            let key = note.contents.0;
+            let value = if key == NOTES / 2 { MARKER } else { "" };
+            note.header.emit_key_and_value(key, value.to_owned())
+        }
+    }
+
+    fn damage_marker(folder: &MemoryFolder) {
+        let file = folder.open("test/data.btree", OpenMode::Write).unwrap();
+        let mut bytes = vec![0; usize::try_from(file.length().unwrap()).unwrap()];
+        file.read(0, &mut bytes).unwrap();
+        for (offset, window) in (0..).zip(bytes.windows(MARKER.len())) {
+            if window == MARKER.as_bytes() {
+                file.write(offset, b"?").unwrap();
+            }
+        }
+    }
+
+    /// Regression: it replaced the page by an empty one, since none of its own indexes had rows there.
+    #[test]
+    fn a_predecessor_leaves_a_damaged_page_to_its_successor() {
+        let folder = Arc::new(MemoryFolder::default());
+        let storage = Store::open(folder.clone(), Options::default()).unwrap();
+        let predecessor = TestDatabase::open_in::<Unindexed>(storage, |_| {});
+        let db = predecessor.successor::<Note>();
+        db.push((0..NOTES).map(Note));
+        let keys = || db.keys(&Notes, AccessPolicy::UpdateBefore);
+        assert!(keys().into_iter().eq(0..NOTES));
+        db.store.compact().unwrap();
+        damage_marker(&folder);
+        let snapshot = db.store.snapshot().unwrap();
+        let is_damaged = |(_, table)| has_at_most(&snapshot, table, 2 * NOTES as usize).is_err();
+        assert!(snapshot.tables().any(is_damaged));
+
+        predecessor.housekeeper.repairer.repair();
+        db.housekeeper.repairer.repair();
+        db.push([Note(NOTES)]); // The view has cached its snapshot.
+        assert!(keys().into_iter().eq(0..=NOTES));
+        assert!(db.store.verify().unwrap().problems.is_empty());
     }
 }

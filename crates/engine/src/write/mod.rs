@@ -95,7 +95,7 @@ pub struct Writer {
     rule_indexes: RuleIndexes,
     rates: charges::Rates,
     outcome_rates: charges::Rates,
-    /// The timer that deletes expired documents.
+    /// The timer that deletes expired documents. Successors share it, since a write may outlast its engine's sweeper.
     pub(crate) expiry_alarm: Arc<Alarm>,
 }
 
@@ -104,6 +104,7 @@ impl Writer {
         context: Arc<Context>,
         key_value: Arc<KeyValueStore>,
         views: &LiteMap<ViewName, Arc<ViewIndex>>,
+        previous: Option<&Self>,
     ) -> Self {
         let mut eager = LiteMap::<_, Vec<_>>::new();
         let mut constraints = LiteMap::new();
@@ -118,7 +119,10 @@ impl Writer {
         }
         Self {
             rule_indexes: RuleIndexes::new(&context.schematic, views),
-            expiry_alarm: Alarm::new(Arc::clone(&context.options.jobs)),
+            expiry_alarm: previous.map_or_else(
+                || Alarm::new(Arc::clone(&context.options.jobs)),
+                |previous| Arc::clone(&previous.expiry_alarm),
+            ),
             attempts: closures::Registry::new(Arc::clone(&context.options.jobs)),
             context,
             key_value,

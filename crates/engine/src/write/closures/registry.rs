@@ -100,7 +100,7 @@ impl Registry {
         self.alarm_start.call_once(|| {
             let leased = Arc::downgrade(&self.leased);
             let task = move || expire(&*leased.upgrade()?, now());
-            self.alarm.start(Box::new(task));
+            self.alarm.start(Arc::new(task));
         });
         self.alarm.request(used + IDLE_MAX);
         id
