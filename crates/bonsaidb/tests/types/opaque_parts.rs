@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use bonsaidb::core::find::UpdateFields;
 use bonsaidb::core::schema::{Collection, SerializedCollection};
+use bonsaidb::core::transaction::Transact;
 use serde::{Deserialize, Serialize};
 
 use super::programs::{Served, refused};
@@ -86,4 +87,23 @@ fn protection_stops_a_client_with_the_same_description() {
     colored.contents.blocks[0].style.color = None;
     colored.update(&new).unwrap();
     note.contents.overwrite_into(&1, &old).unwrap();
+}
+
+#[test]
+fn protection_stops_a_closure_that_would_drop_a_value() {
+    let server = Served::with::<protected::Note>();
+    let (old, new) = (
+        server.client::<old::Note>(),
+        server.client::<protected::Note>(),
+    );
+    let mut colored = protected::Note::default();
+    colored.blocks.push(protected::Block::default());
+    colored.blocks[0].style.color = Some(3);
+    colored.insert_into(&1, &new).unwrap();
+    let edit =
+        |edit: fn(&mut old::Note)| old.transact(move |tx| tx.get_mut::<old::Note>(&1).map(edit));
+    edit(|note| note.views += 1).unwrap();
+    refused("`blocks.color`", edit(|note| note.blocks[0].size += 1));
+    let stored = protected::Note::get(&1, &new).unwrap().unwrap().contents;
+    assert_eq!((stored.views, stored.blocks[0].style.color), (1, Some(3)));
 }
