@@ -11,6 +11,7 @@ use bonsaidb_local::internal::LocalService;
 
 use super::workload::{Action, EVERYWHERE, Outcome, PLACED, Request, USERS};
 use super::world::World;
+use crate::node_file::NodeFile;
 use crate::simulation::runtime::{seeded, with_seeds};
 
 pub(super) const SECOND: Duration = Duration::from_secs(1);
@@ -246,11 +247,22 @@ fn a_lost_machine_is_replaced_under_load() {
 #[test]
 fn an_uncommitted_write_of_the_promoted_node_hides_no_lost_write() {
     scenario(|world, [old, other, _]| {
+        let replica = world.machines[old].replica(EVERYWHERE).unwrap().unwrap();
+        let committed = replica.snapshot().unwrap().state().sequence.as_u64();
         world.isolate(&[old]);
         world.history.begin_failover();
         world.request(old, EVERYWHERE, Action::Append).unwrap_err();
         world.request(other, EVERYWHERE, Action::Append).unwrap();
         world.force_failover(old).unwrap();
+        // The quorum's ids begin at its clock, so they are lower than the uncommitted one only if that clock is far behind.
+        let file = world.call(old, |_, storage| async move {
+            NodeFile::read(&storage.into_blocking())
+        });
+        let forks = file.unwrap().unwrap().state.lineage.0.pop().unwrap().forks;
+        assert!(
+            forks.values().any(|fork| fork.transaction == committed),
+            "11: the export does not begin after the last commit"
+        );
     });
 }
 
