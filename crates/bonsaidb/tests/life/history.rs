@@ -256,7 +256,7 @@ impl History<'_> {
         let (before, mut next) = (self.model.clone(), self.model.clone());
         let after = page.as_ref().map(|page| &page.position);
         let mut expected = next.apply_as(user, &call, caller, after);
-        let is_allowed = user.is_none_or(|user| before.allows(user, &call, &next));
+        let is_allowed = user.is_none_or(|user| before.allows((user, caller), &call, &next));
         match answer {
             Ok(answer) => {
                 assert!(is_allowed, "the rules forbid it");

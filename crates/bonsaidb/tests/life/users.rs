@@ -89,18 +89,21 @@ impl Model {
         answer
     }
 
-    /// Whether the rules allow a call, after which the documents would be `next`.
-    pub fn allows(&self, user: u64, call: &Call, next: &Self) -> bool {
+    /// Whether the rules allow the call of a user with a release, after which the documents would be `next`.
+    pub fn allows(&self, (user, caller): (u64, usize), call: &Call, next: &Self) -> bool {
         let owns = |id: &u64| {
             let both = [self, next].map(|model| model.tickets.get(id));
             both.iter().flatten().all(|(one, _)| one.user == user)
         };
         let sees = |id| self.tickets[id].0.is_visible_to(user);
+        let converts = |id| caller >= CENTS && !self.tickets[id].1.is_in_cents;
         match call {
             Call::Get(_) => true,
             Call::GetOrInsert(id, ..) => sees(id),
-            // A closure writes only what it has changed.
-            Call::UpdateInClosure(id, _) if self.tickets == next.tickets => sees(id),
+            // A closure writes only what it has changed, or converted from an earlier version.
+            Call::UpdateInClosure(id, _) if self.tickets == next.tickets && !converts(id) => {
+                sees(id)
+            }
             Call::Comment(_, comment) => comment.author == user && sees(&comment.ticket),
             Call::DeleteComment(id) => {
                 self.comments[id].author == user || owns(&self.comments[id].ticket)
