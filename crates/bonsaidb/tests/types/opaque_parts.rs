@@ -81,29 +81,17 @@ fn protection_stops_a_client_with_the_same_description() {
     let mut colored = protected::Note::default();
     colored.blocks.push(protected::Block::default());
     colored.blocks[0].style.color = Some(3);
-    let mut colored = colored.insert_into(&1, &new).unwrap();
-    let mut note = old::Note::get(&1, &old).unwrap().unwrap();
-    refused("`blocks.color`", note.update(&old));
-    colored.contents.blocks[0].style.color = None;
-    colored.update(&new).unwrap();
-    note.contents.overwrite_into(&1, &old).unwrap();
-}
-
-#[test]
-fn protection_stops_a_closure_that_would_drop_a_value() {
-    let server = Served::with::<protected::Note>();
-    let (old, new) = (
-        server.client::<old::Note>(),
-        server.client::<protected::Note>(),
-    );
-    let mut colored = protected::Note::default();
-    colored.blocks.push(protected::Block::default());
-    colored.blocks[0].style.color = Some(3);
     colored.insert_into(&1, &new).unwrap();
     let edit =
         |edit: fn(&mut old::Note)| old.transact(move |tx| tx.get_mut::<old::Note>(&1).map(edit));
     edit(|note| note.views += 1).unwrap();
     refused("`blocks.color`", edit(|note| note.blocks[0].size += 1));
-    let stored = protected::Note::get(&1, &new).unwrap().unwrap().contents;
+    let mut colored = protected::Note::get(&1, &new).unwrap().unwrap();
+    let stored = &colored.contents;
     assert_eq!((stored.views, stored.blocks[0].style.color), (1, Some(3)));
+    let mut note = old::Note::get(&1, &old).unwrap().unwrap();
+    refused("`blocks.color`", note.update(&old));
+    colored.contents.blocks[0].style.color = None;
+    colored.update(&new).unwrap();
+    note.contents.overwrite_into(&1, &old).unwrap();
 }
