@@ -39,7 +39,7 @@ def ratio(page, row):
     """Returns the fourth cell, BonsaiDb / SQLite, of the first row that starts with `row`."""
     for line in page.splitlines():
         if line.startswith(f"| {row}"):
-            return float(line.split("|")[4].strip(" *"))
+            return float(line.split("|")[4].split()[0].strip("*"))
     raise SystemExit(f"benchmarks.md has no row that starts with `{row}`")
 
 

@@ -37,7 +37,7 @@ def main():
         run = subprocess.run(sys.argv[2:], stdout=subprocess.PIPE, encoding="utf-8", check=False)
         if run.returncode != 0:
             raise SystemExit(f"{run.stdout}{sys.argv[2]} has failed with status {run.returncode}")
-        outputs.append(run.stdout.splitlines())
+        outputs.append(run.stdout.replace("**", "").splitlines())  # A loss may be bold in some runs only.
     for lines in zip_longest(*outputs, fillvalue=""):
         print(merged(lines))
 
