@@ -21,7 +21,7 @@ GROUPS = [
         ("change one, then count", "change the status of one"),
         ("find one by a unique index", "one document by a unique index"),
     ]),
-    ("15 times more data than cache (a noisy round)", RATE, [
+    ("15 times more data than cache", RATE, [
         ("read a page by an index", "pages of an author"),
         ("insert one, then read a page", "one insert, then a page"),
     ]),
