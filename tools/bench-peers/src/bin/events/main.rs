@@ -1,7 +1,7 @@
 //! The benchmark of a large and aged database: events with random ids and two indexes, many times the memory budget, in BonsaiDb and SQLite.
 //!
 //! ```sh
-//! cargo run --release --manifest-path tools/bench-peers/Cargo.toml --bin events -- [--events N] [--rounds N] [--seconds S] [--memory MIB] [--only NAME]
+//! cargo run --release --manifest-path tools/bench-peers/Cargo.toml --bin events -- [--events N] [--batch N] [--rounds N] [--seconds S] [--memory MIB] [--only NAME]
 //! ```
 //!
 //! It prints a table of medians. With `--growth FILE.svg` it plots times and sizes up to that number of events instead, and with
@@ -20,6 +20,7 @@ mod workloads;
 
 use std::env;
 use std::error::Error;
+use std::num::NonZero;
 use std::time::Duration;
 
 use self::event::Events;
@@ -29,8 +30,8 @@ use self::workloads::{ROWS, Scale};
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 
 const DATABASES: [&str; 2] = ["BonsaiDb", "SQLite"];
-const USAGE: &str = "the options are --events N, --rounds N, --seconds S, --memory MIB, --only \
-    NAME, --growth FILE, --retention FILE and --minutes N";
+const USAGE: &str = "the options are --events N, --batch N, --rounds N, --seconds S, --memory \
+    MIB, --only NAME, --growth FILE, --retention FILE and --minutes N";
 
 #[derive(Clone, Copy)]
 enum Report<'a> {
@@ -43,6 +44,7 @@ fn main() -> Result {
     let arguments = env::args().skip(1).collect::<Vec<_>>();
     let mut scale = Scale {
         events: 2_000_000,
+        batch: 10_000,
         time: Duration::from_secs(5),
         memory: 32 << 20,
     };
@@ -54,6 +56,7 @@ fn main() -> Result {
         };
         match name.as_str() {
             "--events" => scale.events = value.parse()?,
+            "--batch" => scale.batch = value.parse::<NonZero<u64>>()?.get(),
             "--rounds" => rounds = value.parse()?,
             "--seconds" => scale.time = Duration::try_from_secs_f64(value.parse()?)?,
             "--memory" => scale.memory = value.parse::<usize>()? << 20,

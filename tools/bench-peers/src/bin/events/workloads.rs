@@ -10,15 +10,14 @@ use crate::event::{DEVICES, Event, Events, id, time};
 use crate::record::Random;
 use crate::rounds::{check, length, peak_megabytes, rate};
 
-/// The events in a transaction that loads or ages the database, and in one of a running program.
-const BULK: u64 = 10_000;
+/// The events in a transaction of a running program.
 const STEP: u64 = 100;
 
 pub const ROWS: [&str; 9] = [
     "bytes on disk for each event, after loading and closing",
     "bytes on disk for each event, after all rows below",
     "peak memory, MB",
-    "events loaded a second, 10,000 in a transaction, until both indexes answer",
+    "events loaded a second, until both indexes answer",
     "percent of that time that the first queries wait",
     "pages a second: the newest ten of a device",
     "100 counters changed, then such a page, a second",
@@ -30,6 +29,8 @@ pub const ROWS: [&str; 9] = [
 #[derive(Clone, Copy)]
 pub struct Scale {
     pub events: u64,
+    /// The events in a transaction that loads or ages the database.
+    pub batch: u64,
     /// The duration of each workload.
     pub time: Duration,
     /// The memory budget or cache size in bytes.
@@ -39,6 +40,7 @@ pub struct Scale {
 /// A database, and the results that it should give.
 pub struct Run<D> {
     database: D,
+    batch: u64,
     /// The numbers of its events.
     stored: Range<u64>,
     /// The time of each device's newest event, or 0.
@@ -50,6 +52,7 @@ impl<D: Events> Run<D> {
     pub fn open(folder: &Path, scale: Scale) -> Result<Self> {
         Ok(Self {
             database: D::open(folder, scale.memory)?,
+            batch: scale.batch,
             stored: 0..0,
             newest: vec![0; DEVICES as usize],
             random: Random(1),
@@ -87,7 +90,7 @@ impl<D: Events> Run<D> {
     pub fn load(&mut self, count: u64) -> Result<[Duration; 2]> {
         let mut inserts = Duration::ZERO;
         while self.count() < count {
-            inserts += self.insert(BULK.min(count - self.count()))?;
+            inserts += self.insert(self.batch.min(count - self.count()))?;
         }
         let started = Instant::now();
         self.page()?;
@@ -129,7 +132,8 @@ impl<D: Events> Run<D> {
     pub fn age(&mut self) -> Result {
         let mut numbers = self.stored.clone().step_by(5).peekable();
         while numbers.peek().is_some() {
-            self.increment((0..BULK).zip(&mut numbers).map(|(_, one)| one).collect())?;
+            let batch = (0..self.batch).zip(&mut numbers);
+            self.increment(batch.map(|(_, number)| number).collect())?;
         }
         Ok(())
     }
