@@ -101,3 +101,10 @@ fn the_disk_reports_its_free_space() {
     let folder = DiskFolder::new(std::env::temp_dir());
     assert!(folder.free_bytes().unwrap() > Some(0));
 }
+
+/// A tmpfs without a limit and some FUSE file systems report no blocks, as `/proc` does. That was taken for a full disk.
+#[test]
+#[cfg(target_os = "linux")]
+fn a_file_system_without_a_size_has_unknown_free_space() {
+    assert_eq!(DiskFolder::new("/proc").free_bytes().unwrap(), None);
+}

@@ -197,7 +197,9 @@ impl Folder for DiskFolder {
     }
 
     fn free_bytes(&self) -> io::Result<Option<u64>> {
-        platform::free_bytes(self.system_root()?).map(Some)
+        let (total, free) = platform::total_and_free_bytes(self.system_root()?)?;
+        // A file system without a size, such as a tmpfs without a limit, reports zero for both.
+        Ok((total > 0).then_some(free))
     }
 
     fn locate(&self, path: &str) -> PathBuf {

@@ -116,9 +116,11 @@ impl FileIdentity {
     }
 }
 
-pub(crate) fn free_bytes(folder: &Path) -> io::Result<u64> {
+/// Returns the size of the folder's file system and its free space, in bytes.
+pub(crate) fn total_and_free_bytes(folder: &Path) -> io::Result<(u64, u64)> {
     let found = rustix::fs::statvfs(folder)?;
-    Ok(found.f_bavail.saturating_mul(found.f_frsize))
+    let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
+    Ok((bytes(found.f_blocks), bytes(found.f_bavail)))
 }
 
 pub(crate) fn sync_file(file: &File) -> io::Result<()> {

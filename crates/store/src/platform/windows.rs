@@ -209,13 +209,13 @@ impl FileIdentity {
     }
 }
 
-pub(crate) fn free_bytes(folder: &Path) -> io::Result<u64> {
+pub(crate) fn total_and_free_bytes(folder: &Path) -> io::Result<(u64, u64)> {
     // The name of a network share must end in a separator.
-    let (folder, mut free) = (folder.join(""), 0);
+    let (folder, mut total, mut free) = (folder.join(""), 0, 0);
     let folder = folder.to_str().ok_or(ErrorKind::InvalidFilename)?;
-    winsafe::GetDiskFreeSpaceEx(Some(folder), Some(&mut free), None, None)
+    winsafe::GetDiskFreeSpaceEx(Some(folder), Some(&mut free), Some(&mut total), None)
         .map_err(|code| io::Error::from_raw_os_error(code.raw().cast_signed()))?;
-    Ok(free)
+    Ok((total, free))
 }
 
 pub(crate) fn sync_file(file: &File) -> io::Result<()> {
