@@ -86,6 +86,8 @@ pub(super) struct Constraints {
     pub incoming: Vec<Link>,
     /// The eager views of this collection, and of those that a deletion from it may read or write.
     pub affected_views: Vec<Arc<ViewIndex>>,
+    /// Whether one of those collections has access rules.
+    pub affects_rules: bool,
 }
 
 impl Constraints {
@@ -127,6 +129,10 @@ impl Constraints {
                 .filter(|view| view.policy.is_eager() && affected.contains(&view.name.collection))
                 .cloned()
                 .collect_vec(),
+            #[cfg(feature = "access")]
+            affects_rules: affected.iter().any(|one| schematic.rules(one).is_some()),
+            #[cfg(not(feature = "access"))]
+            affects_rules: false,
         };
         // A deleted team loses its members in the first batch of its cascade.
         #[cfg(feature = "access")]

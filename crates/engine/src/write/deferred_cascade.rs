@@ -64,6 +64,13 @@ impl Writer {
 }
 
 impl TransactionPlanner<'_> {
+    /// Lets the pending cascades be deferred, if one begins in a collection with access rules or can reach one.
+    pub(super) fn allow_deferral(&mut self) {
+        let mut all = (self.collections.iter()).filter_map(|one| one.deferred.as_ref());
+        self.may_defer = self.restored.is_none()
+            && all.any(|one| one.constraints.affects_rules && !one.deleted.is_empty());
+    }
+
     /// Calls `act` with each document that refers to a deleted one. Beyond the size of a batch, it may queue the target instead.
     pub(super) fn each_referrer(
         &mut self,

@@ -66,10 +66,11 @@ impl<'a> TransactionPlanner<'a> {
         // Taken before the other actions: a new reference to a deleted document is refused, not cascaded.
         let new_references = self.take_new_references(plan)?;
         // From here on, no deleted id is used again.
-        self.may_defer = self.restored.is_none() && self.writer.context.schematic.is_governed();
+        self.allow_deferral();
         self.apply_referential_actions(plan)?;
         self.clear_stale(plan, stale)?;
         while self.free_unique_keys(plan)? {
+            self.allow_deferral();
             self.apply_referential_actions(plan)?;
         }
         let mut checked = foldhash::HashSet::default();

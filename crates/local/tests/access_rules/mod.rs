@@ -1,5 +1,6 @@
 //! Access rules and validators, case by case.
 
+mod cascades;
 mod closures;
 mod fixture;
 mod ids;

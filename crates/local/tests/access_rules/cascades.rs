@@ -1,0 +1,99 @@
+//! Which large cascades are deferred in a database with access rules.
+
+use bonsaidb_core::connection::Connection;
+use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
+use bonsaidb_local::Database;
+use bonsaidb_local::config::{Builder, StorageConfiguration};
+use serde::{Deserialize, Serialize};
+
+/// More documents than the first batch of a deferred cascade has.
+const MANY: usize = 2_100;
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "doctors")]
+struct Doctor {}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "wards")]
+struct Ward {}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "diaries")]
+#[access(scope = user, read = owner, write = owner)]
+struct Diary {
+    user: u64,
+    #[references(on_delete = clear)]
+    ward: Option<Ref<Ward>>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
+#[collection(name = "visits")]
+struct Visit {
+    #[references(on_delete = cascade)]
+    doctor: Option<Ref<Doctor>>,
+    #[references(on_delete = clear)]
+    deputy: Option<Ref<Doctor>>,
+    #[references(on_delete = cascade)]
+    diary: Option<Ref<Diary>>,
+}
+
+#[derive(Schema)]
+#[schema(name = "clinic", collections = [Doctor, Ward, Diary, Visit])]
+struct Clinic;
+
+fn diary() -> Diary {
+    Diary {
+        user: 1,
+        ward: Some(Ref::new(1)),
+    }
+}
+
+fn open() -> Database {
+    let db = Database::open::<Clinic>(StorageConfiguration::default().memory_only()).unwrap();
+    Doctor {}.insert_into(&1, &db).unwrap();
+    Ward {}.insert_into(&1, &db).unwrap();
+    diary().insert_into(&1, &db).unwrap();
+    db
+}
+
+/// Deletes document 1, and returns the number of other documents that its transaction has changed.
+fn delete<C: SerializedCollection<PrimaryKey = u64>>(db: &Database) -> usize {
+    let next = db.last_transaction_id().unwrap().map(|last| last + 1);
+    C::get(&1, db).unwrap().unwrap().delete(db).unwrap();
+    let executed = db.list_executed_transactions(next, Some(1)).unwrap();
+    executed[0].changes.documents().unwrap().len() - 1
+}
+
+/// One rule anywhere in the schema used to defer all large cascades.
+#[test]
+fn a_cascade_that_meets_no_rules_is_one_transaction() {
+    let some = Some(Ref::new(1));
+    for (doctor, deputy) in [(some, None), (None, some)] {
+        let visit = Visit {
+            doctor,
+            deputy,
+            diary: None,
+        };
+        let db = open();
+        Visit::push_all(vec![visit; MANY], &db).unwrap();
+        assert_eq!(delete::<Doctor>(&db), MANY);
+    }
+}
+
+#[test]
+fn a_cascade_from_a_collection_with_rules_is_deferred() {
+    let db = open();
+    let visit = Visit {
+        diary: Some(Ref::new(1)),
+        ..Visit::default()
+    };
+    Visit::push_all(vec![visit; MANY], &db).unwrap();
+    assert!((1..MANY).contains(&delete::<Diary>(&db)));
+}
+
+#[test]
+fn a_cascade_into_a_collection_with_rules_is_deferred() {
+    let db = open();
+    Diary::push_all((1..MANY).map(|_| diary()), &db).unwrap();
+    assert!((1..MANY).contains(&delete::<Ward>(&db)));
+}
