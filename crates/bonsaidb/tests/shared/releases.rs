@@ -110,6 +110,27 @@ fn a_filter_on_a_field_that_the_owner_lacks_names_the_owner() -> Result {
 }
 
 #[test]
+fn an_owner_is_not_told_to_restart_itself() -> Result {
+    #[derive(Debug, Default, Serialize, Deserialize, Collection)]
+    #[collection(name = "tasks")]
+    struct Newer {
+        #[serde(alias = "title")]
+        name: String,
+        votes: u64,
+    }
+
+    let folder = tempdir()?;
+    task("prune").push_into(&open(&folder)?)?;
+    Newer::default().push_into(&Database::open::<Newer>(shared(&folder))?)?;
+    let (owner, guest) = (open(&folder)?, open(&folder)?);
+    fails_with("is owned by", Task::get(&2, &guest));
+    let error = Task::get(&2, &owner).unwrap_err().to_string();
+    assert!(error.contains("has another name"), "{error}");
+    assert!(!error.contains("is owned by"), "{error}");
+    Ok(())
+}
+
+#[test]
 fn a_computed_default_needs_an_owner_that_fills_it() -> Result {
     #[derive(Debug, Serialize, Deserialize, Collection)]
     #[collection(name = "tasks")]

@@ -79,12 +79,12 @@ pub(super) async fn verify(
     for problem in &problems {
         output.print(problem);
     }
-    let damage = match problems.len() {
+    let found = match problems.len() {
         0 => return Ok(()),
-        1 => "there is damage".to_owned(),
-        count => format!("there are {count} kinds of damage"),
+        1 => "there is a problem".to_owned(),
+        count => format!("there are {count} problems"),
     };
-    let text = format!("{damage}: see docs/operations/damage.md");
+    let text = format!("{found}: see docs/operations/damage.md");
     Err(failure(DAMAGED, text))
 }
 

@@ -42,7 +42,11 @@ impl Executor {
     pub fn execute(&mut self, call: Call) -> Result<Vec<u8>, Fault> {
         let result = catch_unwind(AssertUnwindSafe(|| self.respond(call)));
         let result = result.unwrap_or_else(|_| Err(Error::internal("the request has panicked")));
-        result.map_err(name_owner)?.ok_or_else(Fault::unknown_types)
+        let response = match self.challenge {
+            Some(_) => result.map_err(name_owner)?,
+            None => result?,
+        };
+        response.ok_or_else(Fault::unknown_types)
     }
 
     /// Returns `None` if the guest must describe its types first.

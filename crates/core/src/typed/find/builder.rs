@@ -140,6 +140,9 @@ impl<Cn, C: 'static> AsyncFind<'_, Cn, C> {
     }
 
     /// Omits damaged and undecodable documents, instead of failing.
+    ///
+    /// A document with a field that a newer program has renamed is neither, and still fails with `NewerDocument`. Its other
+    /// fields can be [selected](Self::select).
     pub fn skip_unreadable(self) -> Self {
         self.with(|query| query.skip_unreadable = true)
     }
