@@ -158,10 +158,12 @@ async fn an_unfinished_cascade_survives_a_rename_and_a_release_without_rules() {
     static IS_STUCK: AtomicBool = AtomicBool::new(false);
 
     macro_rules! node {
-        ($type:ident, $name:literal) => {
+        ($type:ident, $name:literal $(, $rules:meta)?) => {
             #[derive(Debug, Default, Serialize, Deserialize, Collection)]
             #[collection(name = $name)]
+            $(#[$rules])?
             struct $type {
+                user: u64,
                 #[references(on_delete = clear)]
                 parent: Option<Ref<$type>>,
                 #[serde(serialize_with = "unless_stuck")]
@@ -169,8 +171,17 @@ async fn an_unfinished_cascade_survives_a_rename_and_a_release_without_rules() {
             }
         };
     }
-    node!(Memo, "memos");
-    node!(Page, "pages");
+    node!(
+        Memo,
+        "memos",
+        access(scope = user, read = owner, write = owner)
+    );
+    node!(
+        Page,
+        "pages",
+        access(scope = user, read = owner, write = owner)
+    );
+    node!(PlainPage, "pages");
 
     #[allow(clippy::trivially_copy_pass_by_ref)] // as serde calls it
     fn unless_stuck<S: serde::Serializer>(is_last: &bool, to: S) -> Result<S::Ok, S::Error> {
@@ -190,7 +201,7 @@ async fn an_unfinished_cascade_survives_a_rename_and_a_release_without_rules() {
 
     /// It has dropped the finished step too.
     #[derive(Schema)]
-    #[schema(name = "blog", collections = [Page])]
+    #[schema(name = "blog", collections = [PlainPage])]
     struct WithoutRules;
 
     fn rename(steps: &mut bonsaidb_core::transaction::Steps) {
@@ -201,6 +212,7 @@ async fn an_unfinished_cascade_survives_a_rename_and_a_release_without_rules() {
     let db = Database::open::<Before>(small(&folder)).unwrap();
     let root = Memo::default().push_into(&db).unwrap();
     let child = |number| Memo {
+        user: 0,
         parent: Some(Ref::new(root.header.id)),
         is_last: number > FIRST_BATCH,
     };
@@ -209,7 +221,7 @@ async fn an_unfinished_cascade_survives_a_rename_and_a_release_without_rules() {
     root.delete(&db).unwrap();
     drop(db);
 
-    let reuse = |db: &Database| Page::default().insert_into(&root.header.id, db);
+    let reuse = |db: &Database| PlainPage::default().insert_into(&root.header.id, db);
     for open in [Database::open::<After>, Database::open::<WithoutRules>] {
         let db = open(small(&folder)).unwrap();
         let error = reuse(&db).unwrap_err().error;
@@ -220,7 +232,7 @@ async fn an_unfinished_cascade_survives_a_rename_and_a_release_without_rules() {
     let db = Database::open::<WithoutRules>(small(&folder)).unwrap();
     eventually(async || reuse(&db).is_ok()).await;
     assert_eq!(
-        Page::get(&MANY, &db).unwrap().unwrap().contents.parent,
+        PlainPage::get(&MANY, &db).unwrap().unwrap().contents.parent,
         None
     );
 }
