@@ -1,4 +1,4 @@
-//! Which large cascades are deferred in a database with access rules.
+//! The large cascades that are deferred in a database with access rules, and those that are not.
 
 use bonsaidb_core::connection::Connection;
 use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
