@@ -86,7 +86,7 @@ pub(super) struct Constraints {
     pub incoming: Vec<Link>,
     /// The eager views of this collection, and of those that a deletion from it may read or write.
     pub affected_views: Vec<Arc<ViewIndex>>,
-    /// Whether one of those collections has access rules.
+    /// Whether this collection has access rules, or one that a deletion from it may change.
     pub affects_rules: bool,
 }
 
@@ -130,7 +130,11 @@ impl Constraints {
                 .cloned()
                 .collect_vec(),
             #[cfg(feature = "access")]
-            affects_rules: affected.iter().any(|one| schematic.rules(one).is_some()),
+            affects_rules: (schematic.foreign_keys_reached_from(name).into_iter())
+                .filter(|key| !matches!(key.on_delete, OnDelete::Restrict))
+                .map(|key| &key.index.collection)
+                .chain([name])
+                .any(|changed| schematic.rules(changed).is_some()),
             #[cfg(not(feature = "access"))]
             affects_rules: false,
         };

@@ -64,7 +64,7 @@ impl Writer {
 }
 
 impl TransactionPlanner<'_> {
-    /// Lets the pending cascades be deferred, if one begins in a collection with access rules or can reach one.
+    /// Lets the pending cascades be deferred, if one begins in a collection with access rules or can change one.
     pub(super) fn allow_deferral(&mut self) {
         let mut all = (self.collections.iter()).filter_map(|one| one.deferred.as_ref());
         self.may_defer = self.restored.is_none()

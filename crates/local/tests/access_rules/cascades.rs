@@ -26,6 +26,35 @@ struct Diary {
     ward: Option<Ref<Ward>>,
 }
 
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "rooms")]
+struct Room {}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "lifts")]
+struct Lift {}
+
+#[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "beds")]
+struct Bed {
+    #[references(on_delete = clear)]
+    room: Option<Ref<Room>>,
+    #[references(on_delete = clear)]
+    lift: Option<Ref<Lift>>,
+}
+
+/// No deletion of a room or a lift changes one.
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "reviews")]
+#[access(scope = user, read = owner, write = owner)]
+struct Review {
+    user: u64,
+    #[references(on_delete = cascade)]
+    bed: Option<Ref<Bed>>,
+    #[references(on_delete = restrict)]
+    lift: Option<Ref<Lift>>,
+}
+
 #[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
 #[collection(name = "visits")]
 struct Visit {
@@ -38,7 +67,7 @@ struct Visit {
 }
 
 #[derive(Schema)]
-#[schema(name = "clinic", collections = [Doctor, Ward, Diary, Visit])]
+#[schema(name = "clinic", collections = [Doctor, Ward, Diary, Visit, Room, Lift, Bed, Review])]
 struct Clinic;
 
 fn diary() -> Diary {
@@ -78,6 +107,19 @@ fn a_cascade_that_meets_no_rules_is_one_transaction() {
         Visit::push_all(vec![visit; MANY], &db).unwrap();
         assert_eq!(delete::<Doctor>(&db), MANY);
     }
+}
+
+#[test]
+fn rules_behind_a_clear_or_a_restriction_defer_nothing() {
+    let db = open();
+    Room {}.insert_into(&1, &db).unwrap();
+    Lift {}.insert_into(&1, &db).unwrap();
+    let bed = Bed {
+        room: Some(Ref::new(1)),
+        lift: Some(Ref::new(1)),
+    };
+    Bed::push_all(vec![bed; MANY], &db).unwrap();
+    assert_eq!([delete::<Room>(&db), delete::<Lift>(&db)], [MANY; 2]);
 }
 
 #[test]
