@@ -139,6 +139,7 @@ fn inline_members_are_found_by_both_spellings() {
         ],
         &[
             ("body.szie == 2", "did you mean `size`?"),
+            ("body::imge.size == 2", "did you mean `image`?"),
             ("loose.valeu == 2", "did you mean `value`?"),
             ("body.kind == 'video'", "unknown variant"),
             ("_cache == 0", "is not stored"),

@@ -23,7 +23,7 @@ impl PermissionDenied {
         if self.resource.as_ref().last() == Some(&Self::RULE.into()) {
             "none of the grants in the collection's `#[access(..)]` holds"
         } else {
-            "log in as another one, or grant it through a group or role"
+            "log in as one who has the permission, or grant it through a group or role"
         }
     }
 }

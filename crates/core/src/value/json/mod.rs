@@ -173,6 +173,9 @@ pub(crate) fn patch_erased(value: &dyn Writable, patch: &[u8], slot: &mut dyn Sl
         unknown = probed.ok().and_then(|(unknown, _)| unknown);
     }
     match unknown {
+        Some(field) if field.starts_with('$') => {
+            Err(invalid_field(field, "there is no such operator or field"))
+        }
         Some(field) => Err(invalid_field(field, "there is no such field")),
         None => Ok(()),
     }

@@ -220,6 +220,11 @@ fn a_patch_switches_variants_and_refuses_unknown_fields() {
     assert_eq!(typo.to_string(), "json: nummer: there is no such field");
     let typo = patch(&value, br#"{"nummer": null}"#).unwrap_err();
     assert_eq!(typo.to_string(), "json: nummer: there is no such field");
+    let typo = patch(&value, br#"{"$incremnt": {"number": 1}}"#).unwrap_err();
+    assert_eq!(
+        typo.to_string(),
+        "json: $incremnt: there is no such operator or field"
+    );
 
     let grid = BTreeMap::from([((1, 2), 3), ((4, 5), 6)]);
     let changed = patch(&grid, br#"{"$map": [[[1, 2], 7]]}"#).unwrap();

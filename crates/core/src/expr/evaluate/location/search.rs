@@ -5,7 +5,7 @@ use crate::expr::evaluate::errors::{uncheckable, unknown_field};
 use crate::expr::evaluate::fuel::Fuel;
 use crate::expr::evaluate::slot::Slots;
 use crate::expr::evaluate::step::Step;
-use crate::expr::reflect::{Role, Shape, Structure};
+use crate::expr::reflect::{Member, Role, Shape, Structure};
 use crate::expr::syntax::Segment;
 use crate::{Error, Result};
 
@@ -56,7 +56,13 @@ impl Location {
         }
         if found.is_empty() {
             let mut known = Vec::new();
-            list_names(structure, variant, 0, &mut known);
+            if let Segment::Member(_) = segment {
+                let members = structure.children(variant).map(|(_, member)| member);
+                let members = members.filter(|member| member.is_inline() || member.is_variant());
+                known.extend(members.map(Member::name));
+            } else {
+                list_names(structure, variant, 0, &mut known);
+            }
             return Err(unknown_field(segment, &known));
         }
         self.choose(found, segment, fuel)
