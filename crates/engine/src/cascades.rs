@@ -1,6 +1,6 @@
 //! The work queue of *deferred cascades*: the deleted documents that others still refer to.
 //!
-//! If a cascade meets access rules, other users decide how large it is. A transaction therefore does only its first part, and
+//! If a cascade can change a collection with rules, other users decide its size. A transaction therefore does only its first part, and
 //! leaves a row in the meta table for each target that it has not finished.
 //!
 //! 1. No restriction can follow a deferred step, so no user can stop it.

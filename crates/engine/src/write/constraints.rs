@@ -130,11 +130,7 @@ impl Constraints {
                 .cloned()
                 .collect_vec(),
             #[cfg(feature = "access")]
-            affects_rules: (schematic.foreign_keys_reached_from(name).into_iter())
-                .filter(|key| !matches!(key.on_delete, OnDelete::Restrict))
-                .map(|key| &key.index.collection)
-                .chain([name])
-                .any(|changed| schematic.rules(changed).is_some()),
+            affects_rules: affects_rules(schematic, name),
             #[cfg(not(feature = "access"))]
             affects_rules: false,
         };
@@ -149,6 +145,34 @@ impl Constraints {
         let has_links = !this.outgoing.is_empty() || !this.incoming.is_empty();
         (has_links || schematic.expiry_index(name).is_some()).then_some(this)
     }
+}
+
+/// Whether a deletion from a collection can change one with access rules, itself included.
+#[cfg(feature = "access")]
+fn affects_rules(schematic: &Schematic, name: &CollectionName) -> bool {
+    let has_rules = |name| schematic.rules(name).is_some();
+    let (mut deleted, mut next) = (vec![name], 0);
+    while let Some(&target) = deleted.get(next) {
+        next += 1;
+        for key in schematic
+            .foreign_keys()
+            .iter()
+            .filter(|key| key.target == *target)
+        {
+            let source = &key.index.collection;
+            let cascades = match key.on_delete {
+                OnDelete::Cascade => true,
+                // It deletes the referrers that have expired.
+                OnDelete::Restrict => schematic.expiry_index(source).is_some(),
+                OnDelete::Clear(_) if has_rules(source) => return true,
+                OnDelete::Clear(_) => false,
+            };
+            if cascades && !deleted.contains(&source) {
+                deleted.push(source);
+            }
+        }
+    }
+    deleted.into_iter().any(has_rules)
 }
 
 /// Whether a restriction depends on the action of a foreign key: it deletes the target of one, or its source.

@@ -1,5 +1,7 @@
 //! The large cascades that are deferred in a database with access rules, and those that are not.
 
+use std::time::SystemTime;
+
 use bonsaidb_core::connection::Connection;
 use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
 use bonsaidb_local::Database;
@@ -43,6 +45,28 @@ struct Bed {
     lift: Option<Ref<Lift>>,
 }
 
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "theatres")]
+struct Theatre {}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "bookings")]
+struct Booking {
+    #[references(on_delete = restrict)]
+    theatre: Ref<Theatre>,
+    #[expires]
+    until: Option<SystemTime>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "comments")]
+#[access(scope = user, read = owner, write = owner)]
+struct Comment {
+    user: u64,
+    #[references(on_delete = cascade)]
+    booking: Ref<Booking>,
+}
+
 /// No deletion of a room or a lift changes one.
 #[derive(Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "reviews")]
@@ -67,7 +91,7 @@ struct Visit {
 }
 
 #[derive(Schema)]
-#[schema(name = "clinic", collections = [Doctor, Ward, Diary, Visit, Room, Lift, Bed, Review])]
+#[schema(name = "clinic", collections = [Doctor, Ward, Diary, Visit, Room, Lift, Bed, Review, Theatre, Booking, Comment])]
 struct Clinic;
 
 fn diary() -> Diary {
@@ -138,4 +162,24 @@ fn a_cascade_into_a_collection_with_rules_is_deferred() {
     let db = open();
     Diary::push_all((1..MANY).map(|_| diary()), &db).unwrap();
     assert!((1..MANY).contains(&delete::<Ward>(&db)));
+}
+
+#[test]
+fn a_cascade_through_an_expired_restriction_is_deferred() {
+    let db = open();
+    Theatre {}.insert_into(&1, &db).unwrap();
+    let booking = Booking {
+        theatre: Ref::new(1),
+        until: None,
+    };
+    let mut booking = booking.insert_into(&1, &db).unwrap();
+    let comment = Comment {
+        user: 1,
+        booking: Ref::new(1),
+    };
+    Comment::push_all(vec![comment; MANY], &db).unwrap();
+    booking.contents.until = Some(SystemTime::now());
+    booking.update(&db).unwrap();
+    // In a slow run, the background may have deleted the booking first.
+    assert!(delete::<Theatre>(&db) < MANY);
 }
