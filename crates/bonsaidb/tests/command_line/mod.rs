@@ -407,7 +407,8 @@ fn errors_recommend_commands_instead_of_rust_functions() {
     lines(folder.path(), &["admin", "user", "create", "ada"], "");
     assert_eq!(
         error(folder.path(), &["list", "notes", "-d", "ntoes"], ""),
-        "error: there is no database `ntoes`: `info` lists the databases, and `create-database` creates one"
+        "error: there is no database `ntoes`: `info` lists the databases, and `create-database` \
+         creates one"
     );
 }
 

@@ -91,7 +91,9 @@ struct Visit {
 }
 
 #[derive(Schema)]
-#[schema(name = "clinic", collections = [Doctor, Ward, Diary, Visit, Room, Lift, Bed, Review, Theatre, Booking, Comment])]
+#[schema(name = "clinic", collections = [
+    Doctor, Ward, Diary, Visit, Room, Lift, Bed, Review, Theatre, Booking, Comment
+])]
 struct Clinic;
 
 fn diary() -> Diary {
