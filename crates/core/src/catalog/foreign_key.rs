@@ -133,6 +133,8 @@ impl ForeignKey {
 
 impl Schematic {
     /// Returns the foreign keys that a deletion from `collection` can reach, directly or through cascades.
+    ///
+    /// A restriction also deletes its expired referrers. That is the work of their expiry, done early, and is not followed.
     #[doc(hidden)]
     pub fn foreign_keys_reached_from<'a>(
         &'a self,

@@ -150,29 +150,22 @@ impl Constraints {
 /// Whether a deletion from a collection can change one with access rules, itself included.
 #[cfg(feature = "access")]
 fn affects_rules(schematic: &Schematic, name: &CollectionName) -> bool {
-    let has_rules = |name| schematic.rules(name).is_some();
-    let (mut deleted, mut next) = (vec![name], 0);
-    while let Some(&target) = deleted.get(next) {
-        next += 1;
-        for key in schematic
-            .foreign_keys()
-            .iter()
-            .filter(|key| key.target == *target)
-        {
-            let source = &key.index.collection;
-            let cascades = match key.on_delete {
-                OnDelete::Cascade => true,
-                // It deletes the referrers that have expired.
-                OnDelete::Restrict => schematic.expiry_index(source).is_some(),
-                OnDelete::Clear(_) if has_rules(source) => return true,
-                OnDelete::Clear(_) => false,
-            };
-            if cascades && !deleted.contains(&source) {
-                deleted.push(source);
-            }
-        }
-    }
-    deleted.into_iter().any(has_rules)
+    let restricts = |key: &&ForeignKey| matches!(key.on_delete, OnDelete::Restrict);
+    let reached = |name| schematic.foreign_keys_reached_from(name).into_iter();
+    let changes_rules = |name| {
+        reached(name)
+            .filter(|key| !restricts(key))
+            .map(|key| &key.index.collection)
+            .chain([name])
+            .any(|changed| schematic.rules(changed).is_some())
+    };
+    // A restriction deletes the referrers that have expired. No schema has another restriction below them.
+    reached(name)
+        .filter(restricts)
+        .map(|key| &key.index.collection)
+        .filter(|source| schematic.expiry_index(source).is_some())
+        .chain([name])
+        .any(changes_rules)
 }
 
 /// Whether a restriction depends on the action of a foreign key: it deletes the target of one, or its source.
