@@ -147,6 +147,28 @@ fn inline_members_are_found_by_both_spellings() {
     );
 }
 
+#[cfg(feature = "json")]
+#[test]
+fn the_variants_of_a_flattened_enum_are_suggested() {
+    #[derive(Serialize, Deserialize, Fields)]
+    struct Upload {
+        #[serde(flatten)]
+        body: Body,
+    }
+    #[derive(Serialize, Deserialize, Collection)]
+    #[collection(name = "mails")]
+    struct Mail {
+        upload: Upload,
+    }
+    let body = Body::Image { size: 2 };
+    let upload = Upload { body };
+    super::text::check::<Mail>(
+        &Table::of(&[Mail { upload }]),
+        &[("upload::image.size == 2", &[0])],
+        &[("upload::imge.size == 2", "did you mean `image`?")],
+    );
+}
+
 #[derive(Serialize, Deserialize)]
 struct Old {
     number: u32,

@@ -5,7 +5,7 @@ use crate::expr::evaluate::errors::{uncheckable, unknown_field};
 use crate::expr::evaluate::fuel::Fuel;
 use crate::expr::evaluate::slot::Slots;
 use crate::expr::evaluate::step::Step;
-use crate::expr::reflect::{Member, Role, Shape, Structure};
+use crate::expr::reflect::{Role, Shape, Structure};
 use crate::expr::syntax::Segment;
 use crate::{Error, Result};
 
@@ -56,13 +56,7 @@ impl Location {
         }
         if found.is_empty() {
             let mut known = Vec::new();
-            if let Segment::Member(_) = segment {
-                let members = structure.children(variant).map(|(_, member)| member);
-                let members = members.filter(|member| member.is_inline() || member.is_variant());
-                known.extend(members.map(Member::name));
-            } else {
-                list_names(structure, variant, 0, &mut known);
-            }
+            list_names(structure, variant, segment, 0, &mut known);
             return Err(unknown_field(segment, &known));
         }
         self.choose(found, segment, fuel)
@@ -125,23 +119,33 @@ impl Location {
     }
 }
 
-/// Collects the names that the serialized form of a struct, enum or variant has.
+/// Collects the names that a segment of this kind can have in a struct, enum or variant: serialized ones, or those of members.
 fn list_names(
     structure: &Structure,
     variant: Option<usize>,
+    segment: &Segment,
     depth: usize,
     names: &mut Vec<&'static str>,
 ) {
-    names.extend(structure.tags.iter().filter(|_| variant.is_none()));
+    let is_member = matches!(segment, Segment::Member(_));
+    if variant.is_none() && !is_member {
+        names.extend(structure.tags);
+    }
     for (number, member) in structure.children(variant) {
+        let is_named = if is_member {
+            member.is_inline() || member.is_variant()
+        } else {
+            !member.is_inline() && member.role() != Role::Skipped
+        };
+        if is_named && !names.contains(&member.name()) {
+            names.push(member.name());
+        }
         match (member.role(), structure.type_of(number).shape()) {
-            (Role::InlineVariant, _) => list_names(structure, Some(number), depth, names),
+            (Role::InlineVariant, _) => list_names(structure, Some(number), segment, depth, names),
             (_, Shape::Structure(inner)) if member.is_inline() && depth < 2 => {
-                list_names(inner(), None, depth + 1, names);
+                list_names(inner(), None, segment, depth + 1, names);
             }
-            (Role::Skipped | Role::Flattened | Role::Content, _) => {}
-            _ if names.contains(&member.name()) => {}
-            _ => names.push(member.name()),
+            _ => {}
         }
     }
 }
