@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use bonsaidb::core::field::Fields;
 use bonsaidb::core::find::UpdateFields;
 use bonsaidb::core::schema::{Collection, SerializedCollection};
 use bonsaidb::core::transaction::Transact;
@@ -94,4 +95,40 @@ fn protection_stops_a_client_with_the_same_description() {
     colored.contents.blocks[0].style.color = None;
     colored.update(&new).unwrap();
     note.contents.overwrite_into(&1, &old).unwrap();
+}
+
+#[test]
+fn an_old_client_drops_only_the_names_that_it_knows_in_a_flattened_enum() {
+    macro_rules! bills {
+        ($bill:ident, $pay:ident { $($field:tt)* } $($variant:tt)*) => {
+            #[derive(Clone, Debug, Serialize, Deserialize, Fields)]
+            #[serde(tag = "kind", rename_all = "lowercase")]
+            enum $pay { Card { cents: u32, $($field)* }, Cash { note: Option<u8> }, $($variant)* }
+
+            #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+            #[collection(name = "bills")]
+            struct $bill { wire: u8, #[serde(flatten)] pay: $pay }
+        };
+    }
+    bills!(Old, OldPay {});
+    bills!(New, NewPay { note: Option<u8> } Wire);
+
+    let server = Served::with::<New>();
+    let (old, new) = (server.client::<Old>(), server.client::<New>());
+    let write_after = |note, written| {
+        let pay = NewPay::Card { cents: 1, note };
+        New { wire: 0, pay }.overwrite_into(&1, &new).unwrap();
+        let mut bill = Old::get(&1, &old).unwrap().unwrap();
+        bill.contents.pay = written;
+        bill.update(&old)
+    };
+    write_after(None, OldPay::Cash { note: None }).unwrap();
+    refused("`note`", write_after(Some(3), OldPay::Card { cents: 2 }));
+
+    // The new variant has the name of a field.
+    let server = Served::with::<Old>();
+    let newer = server.client::<New>();
+    let pay = NewPay::Cash { note: None };
+    New { wire: 0, pay }.insert_into(&1, &newer).unwrap();
+    New::update_fields(&1, &newer, |bill| bill.wire.increment(1)).unwrap();
 }

@@ -11,7 +11,7 @@ use super::{CollectionDefinition, Schematic};
 use crate::value::key::{KeyField, KeyLayout};
 use crate::value::names::{CollectionName, ViewName};
 use crate::value::serialization;
-use crate::value::types::{DocumentType, Fingerprint, Type};
+use crate::value::types::{DocumentType, Fingerprint, Tagging, Type};
 use crate::{Error, Result};
 
 /// What each part of a type adds to the size of a description. It may take one byte there, and a hundred in memory.
@@ -135,10 +135,13 @@ fn count_parts(ty: &Type, path_bytes: usize) -> Result<usize> {
         return Err(Error::limit_exceeded("the path of a field may have 4 KiB"));
     }
     let mut count = 1;
-    for (position, child) in ty.children().enumerate() {
+    for (position, child) in ty.parts().enumerate() {
         let name = match ty {
-            Type::Struct(one) => one.fields[position].name.len(),
-            Type::Enum(one) => one.variants[position].name.len(),
+            Type::Struct(one) => one.fields.get(position).map_or(0, |one| one.name.len()),
+            Type::Enum(one) => match &one.tagging {
+                Tagging::Adjacent(_, content) => one.variants[position].name.len() + content.len(),
+                _ => one.variants[position].name.len(),
+            },
             _ => 0,
         };
         count += count_parts(child, path_bytes + name)?;

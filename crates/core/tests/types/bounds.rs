@@ -44,6 +44,10 @@ fn a_foreign_description_is_checked() {
             fields: vec![aliased],
             ..Struct::default()
         }),
+        Type::Struct(Struct {
+            flattened: vec![tuple(4095)],
+            ..Struct::default()
+        }),
     ] {
         assert!(!is_valid(invalid));
     }

@@ -43,6 +43,14 @@ fields! {
     #[serde(untagged)] enum UntaggedB { X { b: Option<u8> } }
     struct FlatA { #[serde(flatten)] inner: A<Option<u8>> }
     struct FlatB { #[serde(flatten)] inner: B<Option<u8>> }
+    struct FlatEnumA { #[serde(flatten)] inner: TaggedA }
+    struct FlatEnumB { #[serde(flatten)] inner: TaggedB }
+    struct FlatTwiceA { #[serde(flatten)] two: Two, #[serde(flatten)] inner: FlatEnumA }
+    struct FlatTwiceB { #[serde(flatten)] inner: FlatEnumB, #[serde(flatten)] three: Three }
+    struct FlatOptionA { #[serde(flatten)] inner: Option<A<Option<u8>>> }
+    struct FlatOptionB { #[serde(flatten)] inner: Option<B<Option<u8>>> }
+    struct FlatTreeA { a: u8, #[serde(flatten)] inner: Holding<Box<FlatTreeA>> }
+    struct FlatTreeB { a: u16, #[serde(flatten)] inner: Holding<Box<FlatTreeB>> }
     struct WithMillis { #[serde(with = "chrono::serde::ts_milliseconds")] a: DateTime<Utc> }
     struct WithSeconds { #[serde(with = "chrono::serde::ts_seconds")] a: DateTime<Utc> }
     struct WithMoved {
@@ -133,6 +141,11 @@ rows! {
     tagged: TaggedA, TaggedB => "X.a FieldReplaced(b)", "X.b FieldReplaced(a)";
     untagged: UntaggedA, UntaggedB => "X.a FieldReplaced(b)", "X.b FieldReplaced(a)";
     flat: FlatA, FlatB => "a FieldReplaced(b)", "b FieldReplaced(a)";
+    flat_enum: FlatEnumA, FlatEnumB => "a FieldReplaced(b)", "b FieldReplaced(a)";
+    flat_twice: FlatTwiceA, FlatTwiceB => "New VariantAdded, a FieldReplaced(b)",
+        "b FieldReplaced(a), New VariantRemoved";
+    flat_option: FlatOptionA, FlatOptionB => "a FieldReplaced(b)", "b FieldReplaced(a)";
+    flat_tree: FlatTreeA, FlatTreeB => "a Widened", "a Narrowed";
     with: WithMillis, WithSeconds => "a WithChanged(chrono::serde::ts_milliseconds)",
         "a WithChanged(chrono::serde::ts_seconds)";
     with_moved: WithSeconds, WithMoved => "", "";

@@ -172,6 +172,9 @@ impl Locations {
         path.iter().try_fold(0, |index, step| {
             let location = self.resolve(index);
             let part = match step {
+                // The variants of a flattened enum have no locations, and may have the name of a field.
+                Step::Flattened { .. } => None,
+                Step::Variant(_) if matches!(location.form, Form::Struct(_)) => None,
                 Step::Field(name) | Step::Variant(name) => location.names.get(name),
                 Step::Position(position) => location.parts.get(*position).or(location.parts.last()),
                 Step::Element => location.parts.last(),

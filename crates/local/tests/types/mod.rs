@@ -2,6 +2,7 @@
 
 mod conversions;
 mod fills;
+mod flattened_enums;
 mod history;
 mod index_rebuilds;
 mod keep;

@@ -173,7 +173,7 @@ fn simplify(ty: &mut Type) {
             .for_each(|one| sort(&mut one.aliases)),
         _ => {}
     }
-    ty.children_mut().into_iter().for_each(simplify);
+    ty.parts_mut().into_iter().for_each(simplify);
 }
 
 impl Predicate {

@@ -55,15 +55,15 @@ impl Type {
             *self = Self::Opaque;
             return;
         };
-        for child in self.children_mut() {
+        for child in self.parts_mut() {
             child.prune_at(below, left);
         }
     }
 
     fn is_bounded(&self, nesting: Nesting, left: &mut usize) -> bool {
         self.admit(nesting, left).is_some_and(|below| {
-            let mut children = self.children();
-            children.all(|child| child.is_bounded(below, left))
+            let mut parts = self.parts();
+            parts.all(|part| part.is_bounded(below, left))
         })
     }
 
@@ -80,7 +80,7 @@ impl Type {
                     names.push(&field.name);
                     names.extend(field.aliases.iter().chain(&field.with));
                 }
-                (names.len(), false)
+                (names.len() + one.flattened.len(), false)
             }
             Self::Enum(one) => {
                 for variant in &one.variants {

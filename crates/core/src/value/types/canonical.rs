@@ -1,5 +1,5 @@
 //! The canonical form of a description, whose hash is its fingerprint. Two descriptions have the same form exactly if they differ
-//! at most in the order of fields and aliases, and in the values of defaults.
+//! at most in the order of named fields and aliases, and in the values of defaults.
 //!
 //! Databases store fingerprints, so these bytes must not change. Each opening computes them, so nothing is copied or serialized first.
 
@@ -68,6 +68,9 @@ impl CanonicalForm {
     }
 
     fn structure(&mut self, one: &Struct) {
+        for flattened in &one.flattened {
+            self.parent(&[16], [flattened]);
+        }
         self.bytes.extend([13, one.others as u8]);
         self.number(one.fields.len());
         let mut fields = Vec::from_iter(&one.fields);

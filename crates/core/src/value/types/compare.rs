@@ -246,6 +246,39 @@ impl Comparison {
         for read in new {
             self.at(step(read), |this| this.add(Change::FieldAdded(read.absent)));
         }
+        let is_only = writer.flattened.len() == 1 && reader.flattened.len() == 1;
+        let mut unmatched = reader.flattened.iter().collect_vec();
+        for written in &writer.flattened {
+            let is_same = |read: &&Type| is_same_flattened(written, read, is_only);
+            if let Some(position) = unmatched.iter().position(is_same) {
+                let read = unmatched.remove(position);
+                self.flattened((above_writer, written), (above_reader, read));
+            }
+        }
+    }
+
+    /// Compares two flattened types, and gives each path into them its [`Step::Flattened`].
+    fn flattened(&mut self, writer: Child<'_>, reader: Child<'_>) {
+        let (first, depth) = (self.found.len(), self.path.len());
+        self.children(writer, reader);
+        for Difference { path, .. } in &mut self.found[first..] {
+            match (&path[depth..], reader.1.required()) {
+                ([], _) => {}
+                ([Step::Variant(variant), below @ ..], Type::Enum(one)) => {
+                    let name = match (&one.tagging, below) {
+                        (Tagging::External, _) | (_, []) => Some(variant.clone()),
+                        (Tagging::Adjacent(_, content), _) => Some(content.clone()),
+                        (Tagging::Internal(_) | Tagging::Untagged, _) => None,
+                    };
+                    let variant = Some(variant.clone());
+                    path[depth] = Step::Flattened { variant, name };
+                }
+                _ => {
+                    let (variant, name) = (None, None);
+                    path.insert(depth, Step::Flattened { variant, name });
+                }
+            }
+        }
     }
 
     fn fields(
@@ -337,6 +370,22 @@ fn is_untagged(ty: &Type) -> bool {
     matches!(ty, Type::Enum(one) if one.tagging == Tagging::Untagged)
 }
 
+/// Whether two flattened types are releases of one enum or optional struct: they share a name, or each is the only one.
+fn is_same_flattened(one: &Type, other: &Type, is_only: bool) -> bool {
+    match (one.required(), other.required()) {
+        (Type::Enum(one), Type::Enum(other)) => {
+            let mut variants = one.variants.iter();
+            let shares_name = variants.any(|one| other.variant(&one.name).is_some());
+            is_only || (shares_name && one.tagging == other.tagging)
+        }
+        (Type::Struct(one), Type::Struct(other)) => {
+            let mut fields = one.fields.iter();
+            is_only || fields.any(|one| other.field(&one.name).is_some())
+        }
+        _ => false,
+    }
+}
+
 /// Whether a field of one struct has the name of a field of the other as an alias.
 fn shares_alias(one: &Type, other: &Type) -> bool {
     let (Type::Struct(one), Type::Struct(other)) = (one, other) else {
@@ -369,5 +418,5 @@ fn may_replace(gone: &Field, new: &Field) -> bool {
 
 /// Whether a type has a [`Type::Recursive`]. Without the types above it, that would agree with everything.
 fn is_recursive(ty: &Type) -> bool {
-    matches!(ty, Type::Recursive(_)) || ty.children().any(is_recursive)
+    matches!(ty, Type::Recursive(_)) || ty.parts().any(is_recursive)
 }

@@ -20,6 +20,13 @@ pub enum Step {
     Field(Name),
     /// A variant.
     Variant(Name),
+    /// A [flattened](super::Struct::flattened) enum or optional struct.
+    Flattened {
+        /// The variant of the enum.
+        variant: Option<Name>,
+        /// Its name in a path: the one under which its fields are stored, if any. No walk over a value knows the variant.
+        name: Option<Name>,
+    },
     /// A position in a tuple.
     Position(usize),
     /// The elements of a list or set, or the values of a map.
@@ -70,6 +77,7 @@ impl Difference {
     pub fn field(&self) -> String {
         let names = self.path.iter().filter_map(|step| match step {
             Step::Field(name) | Step::Variant(name) => Some(name.to_string()),
+            Step::Flattened { name, .. } => name.as_deref().map(str::to_owned),
             Step::Position(position) => Some(position.to_string()),
             Step::Element | Step::Key => None,
         });

@@ -119,6 +119,10 @@ pub struct Struct {
     pub fields: Vec<Field>,
     /// The treatment of other names.
     pub others: Others,
+    /// The flattened types that are no structs: enums, options and maps. They tell two releases apart, but no walk over a value
+    /// enters them, so their names are [hidden](Others::Hidden).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub flattened: Vec<Type>,
 }
 
 /// What a struct does with a name that is none of its listed fields.
@@ -233,7 +237,7 @@ impl Type {
             || self.children().any(Self::has_computed)
     }
 
-    /// Returns the types one level below.
+    /// Returns the types of the values one level below.
     pub fn children(&self) -> impl DoubleEndedIterator<Item = &Self> {
         let (types, fields, variants): (&[Self], &[Field], &[Variant]) = match self {
             Self::Known(_, one) | Self::Option(one) | Self::List(one) | Self::Set(one) => {
@@ -250,7 +254,16 @@ impl Type {
         types.iter().chain(named)
     }
 
-    pub(crate) fn children_mut(&mut self) -> Vec<&mut Self> {
+    /// Returns its [children](Self::children), and then the types that it [flattens](Struct::flattened).
+    pub(crate) fn parts(&self) -> impl Iterator<Item = &Self> {
+        let flattened = match self {
+            Self::Struct(one) => &one.flattened[..],
+            _ => &[],
+        };
+        self.children().chain(flattened)
+    }
+
+    pub(crate) fn parts_mut(&mut self) -> Vec<&mut Self> {
         match self {
             Self::Known(_, one) | Self::Option(one) | Self::List(one) | Self::Set(one) => vec![one],
             Self::Map(both) => both.iter_mut().collect_vec(),
@@ -259,6 +272,7 @@ impl Type {
                 .fields
                 .iter_mut()
                 .map(|field| &mut field.ty)
+                .chain(&mut one.flattened)
                 .collect_vec(),
             Self::Enum(one) => one.variants.iter_mut().map(|one| &mut one.ty).collect_vec(),
             _ => Vec::new(),

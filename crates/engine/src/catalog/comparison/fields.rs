@@ -406,6 +406,14 @@ fn follow<'a>(ty: &'a Type, path: &[Step]) -> Option<&'a Type> {
     let part = match (ty.required(), step) {
         (Type::Struct(one), Step::Field(name)) => &one.field(name)?.ty,
         (Type::Enum(one), Step::Variant(name)) => &one.variant(name)?.ty,
+        (Type::Struct(one), Step::Flattened { variant, .. }) => {
+            let mut all = one.flattened.iter();
+            all.find_map(|ty| match (ty.required(), variant) {
+                (Type::Enum(one), Some(name)) => Some(&one.variant(name)?.ty),
+                (Type::Struct(_), None) => Some(ty),
+                _ => None,
+            })?
+        }
         (Type::Tuple(all), Step::Position(position)) => all.get(*position)?,
         (Type::List(one) | Type::Set(one), Step::Element) => one,
         (Type::Map(both), Step::Element) => &both[1],

@@ -3,7 +3,7 @@
 //! The merge keeps nothing there, so a write that may drop an unknown name is refused.
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::internal::catalog::keep::{Keeper, has_hidden_names};
+use bonsaidb_core::internal::catalog::keep::{Keeper, belongs_to_variant, has_hidden_names};
 use bonsaidb_core::internal::value::types::{Change, DocumentType, compare};
 use bonsaidb_store::Plan;
 
@@ -43,10 +43,15 @@ impl CollectionPlanner<'_> {
         let position = recorded.position(writer);
         let is_earlier =
             position.is_some() && position < recorded.position(&self.collection.document_type);
-        let mut differences = compare(own, &writer.contents).into_iter();
+        let differences = compare(own, &writer.contents);
         let is_older = !recorded.is_latest(writer)
-            && differences.any(|one| is_earlier || !only_adds(&one.change));
-        self.check_dropped(id, writer, contents, is_older)
+            && (differences.iter()).any(|one| is_earlier || !only_adds(&one.change));
+        // A writer that sets another variant drops the names of the former one.
+        let is_known = |path: &str| {
+            belongs_to_variant(&writer.contents, path)
+                && differences.iter().all(|one| one.field() != path)
+        };
+        self.check_dropped(id, writer, contents, is_older, &is_known)
     }
 
     /// Checks the opaque parts for `protect_unknown_fields`. An old client may have the description of this program.
@@ -54,7 +59,9 @@ impl CollectionPlanner<'_> {
         if !self.collection.has_hidden_names {
             return Ok(());
         }
-        self.check_dropped(id, &self.collection.document_type, contents, false)
+        self.check_dropped(id, &self.collection.document_type, contents, false, &|_| {
+            false
+        })
     }
 
     /// Checks an operation that was deserialized, as in a custom API. Nothing describes the type that has made its contents.
@@ -70,7 +77,11 @@ impl CollectionPlanner<'_> {
         match packed::document(plan, &self.collection.packing, row, id.clone()) {
             // The write repairs the document.
             Err(error) if error.is_damaged_data() => Ok(()),
-            stored => self.check_dropped(id, &writer, [&stored?.contents, contents], false),
+            stored => {
+                self.check_dropped(id, &writer, [&stored?.contents, contents], false, &|_| {
+                    false
+                })
+            }
         }
     }
 
@@ -80,6 +91,7 @@ impl CollectionPlanner<'_> {
         writer: &DocumentType,
         [stored, after]: Contents<'_>,
         is_older: bool,
+        is_known: &dyn Fn(&str) -> bool,
     ) -> Result<()> {
         let round_trip = |contents: &[u8]| self.reencode(contents);
         let keeper = Keeper::new(writer, &round_trip);
@@ -88,6 +100,7 @@ impl CollectionPlanner<'_> {
         })?;
         let removed = [&writer.removed, &self.collection.document_type.removed];
         dropped.retain(|path| !removed.into_iter().flatten().any(|one| one == path));
+        dropped.retain(|path| !is_known(path));
         if dropped.is_empty() {
             return Ok(());
         }

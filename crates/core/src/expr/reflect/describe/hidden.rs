@@ -36,6 +36,7 @@ impl Position {
             (Step::Element, Some(Request::Map)) => examples.values(self),
             (Step::Position(_) | Step::Element, _) => self.element(&[]),
             (Step::Key, _) => self.key(),
+            (Step::Flattened { .. }, _) => Self::NOWHERE,
         }
     }
 

@@ -77,8 +77,7 @@ fn parts(ty: &Type) -> Option<usize> {
     if matches!(ty, Type::Recursive(_)) {
         return None;
     }
-    let children = ty.children();
-    children.map(|child| Some(1 + parts(child)?)).sum()
+    ty.parts().map(|part| Some(1 + parts(part)?)).sum()
 }
 
 /// A type that is being described, so that it is recognized inside of itself.

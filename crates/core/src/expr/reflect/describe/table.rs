@@ -229,11 +229,20 @@ impl Describer {
                         lift(&mut field.ty, 1);
                         described.fields.push(field);
                     }
+                    for mut flattened in inner.flattened {
+                        lift(&mut flattened, 1);
+                        described.flattened.push(flattened);
+                    }
                     if inner.others == Others::Hidden {
                         described.others = Others::Hidden;
                     }
                 }
-                _ => described.others = Others::Hidden,
+                other => {
+                    described.others = Others::Hidden;
+                    if other != Type::Opaque {
+                        described.flattened.push(other);
+                    }
+                }
             }
         }
         described
@@ -350,7 +359,7 @@ fn lift(ty: &mut Type, depth: u16) {
         Type::Recursive(levels) if *levels == depth => *ty = Type::Opaque,
         Type::Recursive(levels) if *levels > depth => *levels -= 1,
         _ => {
-            for child in ty.children_mut() {
+            for child in ty.parts_mut() {
                 lift(child, depth + 1);
             }
         }

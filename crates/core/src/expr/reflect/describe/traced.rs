@@ -104,7 +104,11 @@ impl Describer {
             Some(Fault::UnknownField) => Others::Denied,
             _ => Others::Ignored,
         };
-        Type::Struct(Struct { fields, others })
+        Type::Struct(Struct {
+            fields,
+            others,
+            ..Struct::default()
+        })
     }
 
     /// Returns each field's name and aliases. Serde lists them together, and names the field if it gets two of them.
