@@ -60,7 +60,7 @@ const fn from_http_status(status: u16) -> u8 {
 /// This changes only wording. It works on text because the errors of a remote server arrive as text.
 const EQUIVALENTS: &[(&str, &str)] = &[
     (
-        ": create it with `create_database`",
+        ": check the spelling and the case, or create it with `create_database`",
         ": `info` lists the databases, and `create-database` creates one",
     ),
     ("`create_database`", "`create-database`"),

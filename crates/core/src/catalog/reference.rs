@@ -49,8 +49,9 @@ use crate::value::key::{ByteSource, Key, KeyEncoding, KeyLayout, KeyVisitor};
 /// - **With access rules, a large cascade finishes in the background**, since other users decide its size. This applies to all
 ///   cascades and clears of a transaction, if one of them begins in a collection with rules or can change one. The target and the
 ///   first 2,000 referring documents go at once. The others stay visible until their batch, also across a restart, and until
-///   then the target's id cannot be used again. A cascade that can reach a `restrict` is always one transaction. A
-///   `restrict` in a collection that expires deletes its expired referrers, so their cascades count among the changes.
+///   then the target's id cannot be used again. A cascade that can delete the target of a `restrict` is always one
+///   transaction; a `restrict` on the first target alone does not make it so. A `restrict` in a collection that expires deletes
+///   its expired referrers, so their cascades count among the changes.
 ///
 /// # Indexes
 ///

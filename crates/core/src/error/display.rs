@@ -3,7 +3,7 @@
 use std::fmt::{self, Display};
 
 use crate::support::hex;
-use crate::value::document::DocumentId;
+use crate::value::document::{DocumentId, Header};
 use crate::value::names::CollectionName;
 
 /// The id of a document: a number if it was assigned, text if it is text, a UUID if it has 16 bytes, else its bytes.
@@ -34,6 +34,22 @@ impl Display for Document<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "document {} of `{}`", Id(self.1), self.0)
     }
+}
+
+/// Returns the message for an outdated revision or a taken id. The revision is blank if the caller cannot read the document.
+pub fn conflict(collection: &CollectionName, stored: &Header) -> String {
+    let document = Document(collection, &stored.id);
+    if stored.revision.sha256 == [0; 32] {
+        return format!(
+            "conflict on {document}: the id belongs to a document that you cannot read, or others \
+             still refer to it, as during a cascade in the background: insert with another id"
+        );
+    }
+    format!(
+        "conflict on {document} (stored revision {}): read it again and retry the update, or \
+         insert with another id",
+        stored.revision.id
+    )
 }
 
 /// Returns the message for a document with corrupt contents.

@@ -69,7 +69,10 @@ pub enum Error {
     )]
     InvalidDatabaseName(String),
     /// No database has this name.
-    #[error("there is no database `{0}`: create it with `create_database`")]
+    #[error(
+        "there is no database `{0}`: check the spelling and the case, or create it with \
+         `create_database`"
+    )]
     DatabaseNotFound(String),
     /// The view is not part of the database's schema.
     #[error(
@@ -87,7 +90,7 @@ pub enum Error {
     #[error("the server has no api `{0}`: `with_api` of its configuration adds it")]
     ApiNotFound(ApiName),
     /// The name belongs to another database.
-    #[error("the database name `{0}` is already taken; names are case-insensitive")]
+    #[error("the database name `{0}` is already taken, perhaps in another case")]
     DatabaseNameAlreadyTaken(String),
     /// The transport failed.
     #[error("{0}")]
@@ -102,12 +105,7 @@ pub enum Error {
     #[error("the id of a document is too long: it may have 65,535 bytes")]
     DocumentIdTooLong,
     /// An optimistic concurrency check failed: the id is taken, or the revision is outdated. Holds the stored header.
-    #[error(
-        "conflict on {} (stored revision {}): read it again and retry the update, or insert with \
-         another id",
-        display::Document(.0, &.1.id),
-        .1.revision.id
-    )]
+    #[error("{}", display::conflict(.0, .1))]
     DocumentConflict(CollectionName, Box<Header>),
     /// Two documents emit the same key in a unique view.
     ///

@@ -135,11 +135,13 @@ fn inline_members_are_found_by_both_spellings() {
             ("body.size == 2", &[0, 1]),
             ("body::image.size == 2 && body.kind == 'image'", &[1]),
             ("body.text == 'hi' || body.author == 'ann'", &[0, 2]),
+            ("!body::image.is_missing()", &[1]),
             ("loose.value in [1, 'one']", &[0, 1]),
         ],
         &[
             ("body.szie == 2", "did you mean `size`?"),
             ("body::imge.size == 2", "did you mean `image`?"),
+            ("body::image", "test whether it `is_missing()`"),
             ("loose.valeu == 2", "did you mean `value`?"),
             ("body.kind == 'video'", "unknown variant"),
             ("_cache == 0", "is not stored"),

@@ -226,6 +226,7 @@ async fn an_unfinished_cascade_survives_a_rename_and_a_release_without_rules() {
         let db = open(small(&folder)).unwrap();
         let error = reuse(&db).unwrap_err().error;
         assert!(matches!(error, Error::DocumentConflict(..)), "{error}");
+        assert!(error.to_string().contains("others still refer to it"));
         assert_eq!(db.verify().unwrap(), []);
     }
     IS_STUCK.store(false, SeqCst);

@@ -135,10 +135,14 @@ impl Location {
         }
         self.note_serializable();
         let (ty, steps, segments) = self.serializable.ok_or_else(|| {
-            refused(
-                &self.path,
-                &"has no type with `Serialize` and `Deserialize`",
-            )
+            let problem = match self.steps.last() {
+                Some(Step::Variant(..)) => {
+                    "is a variant without a value of its own: name one of its fields, or test \
+                     whether it `is_missing()`"
+                }
+                _ => "has no type with `Serialize` and `Deserialize`",
+            };
+            refused(&self.path, &problem)
         })?;
         self.steps.truncate(steps);
         (self.ty, self.tail) = (ty, Some(Vec::new()));
