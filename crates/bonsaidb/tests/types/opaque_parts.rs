@@ -98,7 +98,7 @@ fn protection_stops_a_client_with_the_same_description() {
 }
 
 #[test]
-fn an_old_client_drops_only_the_names_that_it_knows_in_a_flattened_enum() {
+fn a_flattened_enum_refuses_a_client_for_a_new_field_but_not_for_a_new_variant() {
     macro_rules! bills {
         ($bill:ident, $pay:ident { $($field:tt)* } $($variant:tt)*) => {
             #[derive(Clone, Debug, Serialize, Deserialize, Fields)]
@@ -111,24 +111,31 @@ fn an_old_client_drops_only_the_names_that_it_knows_in_a_flattened_enum() {
         };
     }
     bills!(Old, OldPay {});
-    bills!(New, NewPay { note: Option<u8> } Wire);
+    bills!(New, NewPay { note: Option<u8> });
+    bills!(Wide, WidePay {} Wire);
 
+    let write = |old, pay| {
+        let mut bill = Old::get(&1, old).unwrap().unwrap();
+        bill.contents.pay = pay;
+        bill.update(old)
+    };
     let server = Served::with::<New>();
     let (old, new) = (server.client::<Old>(), server.client::<New>());
-    let write_after = |note, written| {
-        let pay = NewPay::Card { cents: 1, note };
-        New { wire: 0, pay }.overwrite_into(&1, &new).unwrap();
-        let mut bill = Old::get(&1, &old).unwrap().unwrap();
-        bill.contents.pay = written;
-        bill.update(&old)
-    };
-    write_after(None, OldPay::Cash { note: None }).unwrap();
-    refused("`note`", write_after(Some(3), OldPay::Card { cents: 2 }));
+    let (cents, note) = (1, Some(3));
+    let pay = NewPay::Card { cents, note };
+    New { wire: 0, pay }.insert_into(&1, &new).unwrap();
+    refused("`note`", write(&old, OldPay::Card { cents: 2 }));
+
+    let server = Served::with::<Wide>();
+    let (old, wide) = (server.client::<Old>(), server.client::<Wide>());
+    let pay = WidePay::Card { cents };
+    Wide { wire: 0, pay }.insert_into(&1, &wide).unwrap();
+    write(&old, OldPay::Cash { note }).unwrap();
 
     // The new variant has the name of a field.
     let server = Served::with::<Old>();
-    let newer = server.client::<New>();
-    let pay = NewPay::Cash { note: None };
-    New { wire: 0, pay }.insert_into(&1, &newer).unwrap();
-    New::update_fields(&1, &newer, |bill| bill.wire.increment(1)).unwrap();
+    let wide = server.client::<Wide>();
+    let pay = WidePay::Cash { note };
+    Wide { wire: 0, pay }.insert_into(&1, &wide).unwrap();
+    Wide::update_fields(&1, &wide, |bill| bill.wire.increment(1)).unwrap();
 }

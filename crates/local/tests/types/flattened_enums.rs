@@ -48,8 +48,6 @@ macro_rules! tests {
                 issuer: Option<u8>
             });
 
-            /// Whether the name of the variant is stored.
-            const IS_TAGGED: bool = !matches!(stringify!($name).as_bytes(), b"untagged");
             const NEW: New = New {
                 visits: 0,
                 pay: NewPay::Card {
@@ -96,13 +94,14 @@ macro_rules! tests {
             }
 
             #[test]
-            fn an_unknown_field_ends_with_its_variant() {
+            fn an_unknown_field_does_not_pass_into_another_variant() {
                 let folder = folder_with::<New, _>(NEW);
                 let db = open::<Old>(&folder);
                 let mut old = first::<Old>(&db);
                 old.contents.pay = OldPay::Cash { change: 1 };
                 let updated = old.update(&db);
-                if IS_TAGGED {
+                // Otherwise the field is stored beside those of the struct.
+                if $path.contains('.') {
                     updated.unwrap();
                     assert_eq!(unknown_fields::<Old>(&db).unwrap(), [""; 0]);
                 } else {
@@ -130,7 +129,8 @@ macro_rules! tests {
                 let changes = open::<Old>(&folder).schema_changes().unwrap();
                 let found = changes.iter().map(|one| (&one.kind, one.consequence));
                 let removal = (&SchemaChangeKind::VariantRemoved, Consequence::Unreadable);
-                let expected = IS_TAGGED.then_some(removal);
+                // The name of an untagged variant is not stored.
+                let expected = (stringify!($name) != "untagged").then_some(removal);
                 assert_eq!(Vec::from_iter(found), Vec::from_iter(expected));
             }
         }

@@ -11,7 +11,7 @@ use super::RoundTrip;
 use super::digest::{Digest, hash, of_key};
 use super::location::Location;
 use super::merge::{Entry, Merge, Values};
-use super::paths::{belongs_to_variant, describes, hides_names};
+use super::paths::{describes, hides_names};
 use super::probe::{PROBES_MAX, contents, decoded, edited};
 use crate::value::types::Type;
 
@@ -113,14 +113,7 @@ impl<'a> Merge<'_, 'a> {
             return values[2].clone();
         }
         // Beside a flattened enum, only a description tells a field of the struct from one of the variant.
-        let is_described = |path: &str| self.inputs.others.iter().any(|ty| describes(ty, path));
-        if kept
-            .iter()
-            .all(|one| self.ends_with_variant(location, &one.path) && !is_described(&one.path))
-        {
-            return values[2].clone();
-        }
-        paths.retain(|path| !is_described(path));
+        paths.retain(|path| !self.inputs.others.iter().any(|ty| describes(ty, path)));
         if !paths.is_empty() {
             self.found.misread.extend(paths);
             return values[2].clone();
@@ -128,13 +121,6 @@ impl<'a> Merge<'_, 'a> {
         self.found.unknown.append(&mut kept);
         merged.retain(|(key, value)| !aliases.contains(&Digest::default().of_entry(key, value)));
         Tree::Map(merged)
-    }
-
-    /// Whether another type has an unknown name in a variant of the enum that is flattened at `location`.
-    fn ends_with_variant(&self, location: &Location<'a>, path: &str) -> bool {
-        let mut fields = location.as_struct().into_iter().flat_map(|one| &one.fields);
-        let is_nested = fields.any(|one| path.starts_with(&(location.path_of(&one.name) + ".")));
-        !is_nested && (self.inputs.others.iter()).any(|ty| belongs_to_variant(ty, path))
     }
 
     /// Whether the writer has changed a text that is a tag, or added a name that cannot be beside the former ones.

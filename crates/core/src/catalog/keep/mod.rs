@@ -28,7 +28,7 @@ use bonsaidb_pot::Tree;
 use self::hidden_variants::Reader;
 use self::merge::{Inputs, Style};
 pub use self::order::{is_same, may_reorder};
-pub use self::paths::{belongs_to_variant, describes, has_hidden_names, hides, nearest};
+pub use self::paths::{describes, has_hidden_names, hides, nearest};
 use crate::Result;
 use crate::catalog::versions;
 use crate::expr::evaluate::{Before, Edited};

@@ -42,41 +42,6 @@ pub(super) fn absent_at(ty: &Type, path: &str) -> Option<Absent> {
     }
 }
 
-/// Whether `path` is a stored name of a variant in a flattened enum, and so ends with that variant.
-///
-/// That is only known if the struct flattens no other enum, option or map, and the enum lists all its names.
-pub fn belongs_to_variant(ty: &Type, path: &str) -> bool {
-    let rest = |name: &str| path.strip_prefix(name)?.strip_prefix('.');
-    let below = |name: &str, ty| rest(name).is_some_and(|rest| belongs_to_variant(ty, rest));
-    let lists = |flattened: &Type| {
-        let Type::Enum(one) = flattened else {
-            return false;
-        };
-        let in_variant = |path| one.variants.iter().any(|one| describes(&one.ty, path));
-        match &one.tagging {
-            Tagging::External => describes(flattened, path),
-            Tagging::Adjacent(_, content) => {
-                path == content || rest(content).is_some_and(in_variant)
-            }
-            Tagging::Internal(_) | Tagging::Untagged => in_variant(path),
-        }
-    };
-    match ty {
-        Type::Struct(one) => {
-            let is_listed = match &one.flattened[..] {
-                [only] => !has_hidden_names(only) && lists(only.required()),
-                _ => false,
-            };
-            is_listed || one.fields.iter().any(|one| below(&one.name, &one.ty))
-        }
-        Type::Enum(one) => one.variants.iter().any(|one| below(&one.name, &one.ty)),
-        Type::Tuple(all) => (0_usize..)
-            .zip(all)
-            .any(|(at, ty)| below(&at.to_string(), ty)),
-        _ => (ty.children().next_back()).is_some_and(|ty| belongs_to_variant(ty, path)),
-    }
-}
-
 /// Whether a type reads this value if the field at `path` is absent. In an opaque part, that is assumed of `None`.
 #[inline]
 pub(super) fn is_default(ty: &Type, path: &str, value: &Tree<'_>) -> bool {

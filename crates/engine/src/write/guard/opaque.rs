@@ -3,8 +3,8 @@
 //! The merge keeps nothing there, so a write that may drop an unknown name is refused.
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::internal::catalog::keep::{Keeper, belongs_to_variant, has_hidden_names};
-use bonsaidb_core::internal::value::types::{Change, DocumentType, compare};
+use bonsaidb_core::internal::catalog::keep::{Keeper, has_hidden_names};
+use bonsaidb_core::internal::value::types::{Change, Difference, DocumentType, Step, compare};
 use bonsaidb_store::Plan;
 
 use crate::documents::packed;
@@ -43,15 +43,11 @@ impl CollectionPlanner<'_> {
         let position = recorded.position(writer);
         let is_earlier =
             position.is_some() && position < recorded.position(&self.collection.document_type);
-        let differences = compare(own, &writer.contents);
+        let differences = compare(own, &writer.contents).into_iter();
+        let mut differences = differences.filter(|one| !is_flattened_variant(one));
         let is_older = !recorded.is_latest(writer)
-            && (differences.iter()).any(|one| is_earlier || !only_adds(&one.change));
-        // A writer that sets another variant drops the names of the former one.
-        let is_known = |path: &str| {
-            belongs_to_variant(&writer.contents, path)
-                && differences.iter().all(|one| one.field() != path)
-        };
-        self.check_dropped(id, writer, contents, is_older, &is_known)
+            && differences.any(|one| is_earlier || !only_adds(&one.change));
+        self.check_dropped(id, writer, contents, is_older)
     }
 
     /// Checks the opaque parts for `protect_unknown_fields`. An old client may have the description of this program.
@@ -59,9 +55,7 @@ impl CollectionPlanner<'_> {
         if !self.collection.has_hidden_names {
             return Ok(());
         }
-        self.check_dropped(id, &self.collection.document_type, contents, false, &|_| {
-            false
-        })
+        self.check_dropped(id, &self.collection.document_type, contents, false)
     }
 
     /// Checks an operation that was deserialized, as in a custom API. Nothing describes the type that has made its contents.
@@ -77,11 +71,7 @@ impl CollectionPlanner<'_> {
         match packed::document(plan, &self.collection.packing, row, id.clone()) {
             // The write repairs the document.
             Err(error) if error.is_damaged_data() => Ok(()),
-            stored => {
-                self.check_dropped(id, &writer, [&stored?.contents, contents], false, &|_| {
-                    false
-                })
-            }
+            stored => self.check_dropped(id, &writer, [&stored?.contents, contents], false),
         }
     }
 
@@ -91,7 +81,6 @@ impl CollectionPlanner<'_> {
         writer: &DocumentType,
         [stored, after]: Contents<'_>,
         is_older: bool,
-        is_known: &dyn Fn(&str) -> bool,
     ) -> Result<()> {
         let round_trip = |contents: &[u8]| self.reencode(contents);
         let keeper = Keeper::new(writer, &round_trip);
@@ -100,10 +89,18 @@ impl CollectionPlanner<'_> {
         })?;
         let removed = [&writer.removed, &self.collection.document_type.removed];
         dropped.retain(|path| !removed.into_iter().flatten().any(|one| one == path));
-        dropped.retain(|path| !is_known(path));
         if dropped.is_empty() {
             return Ok(());
         }
         Err(self.refusal(id, [writer.version; 2], dropped))
     }
+}
+
+/// Whether only one type has a variant of a flattened enum. That hides no field, so the writer may still set another variant.
+fn is_flattened_variant(difference: &Difference) -> bool {
+    matches!(difference.path.last(), Some(Step::Flattened { .. }))
+        && matches!(
+            difference.change,
+            Change::VariantAdded | Change::VariantRemoved
+        )
 }
