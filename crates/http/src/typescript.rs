@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bonsaidb_core::Result;
 use bonsaidb_core::internal::expr::syntax::Segment;
 use bonsaidb_core::internal::value::types::{
-    Absent, Enum, Field, Kind, Known, Others, Primitive, Struct, Tagging, Type, Variant,
+    Absent, Enum, Field, Kind, Known, Primitive, Struct, Tagging, Type, Variant,
 };
 use bonsaidb_core::key::{KeyKind, KeyLayout};
 use bonsaidb_core::schema::{CollectionName, Schematic};
@@ -173,7 +173,7 @@ impl Printer<'_> {
             };
             format!("{}{mark}: {text}", quote(name))
         };
-        let others = (of.others == Others::Hidden).then(|| "[key: string]: any".to_owned());
+        let others = of.hides_names().then(|| "[key: string]: any".to_owned());
         format!(
             "{{ {} }}",
             of.fields

@@ -1,6 +1,6 @@
 //! The limits of descriptions, for large types and for those that come from elsewhere.
 
-use bonsaidb_core::internal::value::types::{DocumentType, Field, Struct, Type, compare};
+use bonsaidb_core::internal::value::types::{DocumentType, Field, Others, Struct, Type, compare};
 use bonsaidb_core::schema::Collection;
 use serde::{Deserialize, Serialize};
 
@@ -45,7 +45,7 @@ fn a_foreign_description_is_checked() {
             ..Struct::default()
         }),
         Type::Struct(Struct {
-            flattened: vec![tuple(4095)],
+            others: Others::Flattened(vec![tuple(4095)]),
             ..Struct::default()
         }),
     ] {

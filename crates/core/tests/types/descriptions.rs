@@ -188,7 +188,7 @@ rows! {
         or "Opaque";
     derived_flat: DerivedFlat => "{own: Unsigned(8), a?: Unsigned(32), next?: Option<Recursive(2)>}"
         or "Opaque";
-    derived_extras: DerivedExtras => "{own: Unsigned(8), Hidden}" or "Opaque";
+    derived_extras: DerivedExtras => "{own: Unsigned(8), ..Map<Text, Any>}" or "Opaque";
     derived_title: DerivedTitle => "Text" or "Custom(Text)";
     derived_generic: DerivedGeneric<Uuid> => "{a?: Option<Uuid>}";
     derived_from: DerivedFrom => "Custom(Integer)";

@@ -72,7 +72,11 @@ fn text(ty: &Type) -> String {
                     text(&field.ty)
                 )
             };
-            let others = (one.others != Others::Ignored).then(|| format!("{:?}", one.others));
+            let others = match &one.others {
+                Others::Ignored => Vec::new(),
+                Others::Flattened(all) => all.iter().map(|ty| format!("..{}", text(ty))).collect(),
+                other => vec![format!("{other:?}")],
+            };
             format!(
                 "{{{}}}",
                 list(one.fields.iter().map(field).chain(others).collect())

@@ -1,7 +1,7 @@
 //! The documents that lack the field with `#[expires]`. They expire by its default, which is often 1970.
 
 use bonsaidb_core::internal::catalog::{CollectionDefinition, ExpiryDefinition};
-use bonsaidb_core::internal::value::types::{DocumentType, Others, Type};
+use bonsaidb_core::internal::value::types::{DocumentType, Type};
 use bonsaidb_core::{self as core, NewerDocument};
 
 use crate::{Result, user_code};
@@ -43,7 +43,7 @@ pub fn lacks(writer: &DocumentType, own: &DocumentType, name: &str) -> Option<bo
     if written.fields.iter().any(|field| is_read(&field.name)) {
         return Some(false);
     }
-    (written.others != Others::Hidden).then_some(true)
+    (!written.hides_names()).then_some(true)
 }
 
 /// Fails if contents would expire at once, by the default of the field. JSON that omits the field has got that default by now.

@@ -34,7 +34,8 @@ pub(super) enum Form {
     List,
     Map,
     Tuple,
-    Struct(Others),
+    /// With whether it denies unknown fields.
+    Struct(bool),
     /// With whether it reads unknown variants.
     Enum(Tagging, bool),
     /// The type of this location, which contains it.
@@ -108,7 +109,7 @@ impl Locations {
             Type::List(_) | Type::Set(_) => Form::List,
             Type::Map(_) => Form::Map,
             Type::Tuple(_) => Form::Tuple,
-            Type::Struct(one) => Form::Struct(one.others),
+            Type::Struct(one) => Form::Struct(one.others == Others::Denied),
             Type::Enum(one) => Form::Enum(one.tagging.clone(), one.has_other),
             Type::Recursive(levels) => target(*levels).map_or(Form::Leaf, Form::Recursive),
             _ => Form::Leaf,

@@ -11,7 +11,7 @@ mod values;
 use std::sync::Arc;
 
 use bonsaidb_core::internal::value::types::{
-    Absent, Change, Difference, DocumentType, Others, Step, Type, compare,
+    Absent, Change, Difference, DocumentType, Step, Type, compare,
 };
 
 pub(crate) use self::cache::Mismatches;
@@ -129,7 +129,7 @@ impl Mismatch {
             Change::FieldRemoved | Change::FieldReplaced(_) => {
                 let form =
                     (self.locations.find_struct(parent)).map(|at| &self.locations.0[at].form);
-                if matches!(form, Some(Form::Struct(Others::Denied))) {
+                if matches!(form, Some(Form::Struct(true))) {
                     self.mark(parent, |at| &mut at.narrower, &cause);
                 }
             }

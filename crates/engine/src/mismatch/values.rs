@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::internal::catalog::versions;
-use bonsaidb_core::internal::value::types::{Kind, Others, Primitive, Tagging};
+use bonsaidb_core::internal::value::types::{Kind, Primitive, Tagging};
 use bonsaidb_core::serialization::Value;
 
 use super::locations::{Form, Location, Locations};
@@ -216,7 +216,7 @@ fn fits(location: &Location, value: &Value) -> bool {
         (Form::Enum(tagging, _), _) => {
             variant(tagging, value).is_some_and(|(name, _)| location.names.contains_key(name))
         }
-        (Form::Struct(Others::Denied), Value::Map(_)) => {
+        (Form::Struct(true), Value::Map(_)) => {
             fields(value).all(|(name, _)| location.names.contains_key(name))
         }
         (Form::Tuple, Value::List(all)) => all.len() == location.parts.len(),

@@ -9,7 +9,7 @@ use bonsaidb_pot::Tree;
 use super::digest::Digest;
 use super::{RoundTrip, marker, parse};
 use crate::catalog::versions;
-use crate::value::types::{Kind, Others, Type};
+use crate::value::types::{Kind, Type};
 
 /// The most round trips. Each keeps the order of two hashed entries more often than not.
 const ROUND_TRIPS_MAX: usize = 32;
@@ -65,7 +65,7 @@ fn orders(tree: &Tree<'_>) -> (u64, Orders) {
 pub fn may_reorder(ty: &Type) -> bool {
     match ty {
         Type::Opaque | Type::Map(_) | Type::Set(_) | Type::Custom(Kind::List | Kind::Map) => true,
-        Type::Struct(one) if one.others == Others::Hidden => true,
+        Type::Struct(one) if one.hides_names() => true,
         _ => ty.children().any(may_reorder),
     }
 }

@@ -3,7 +3,7 @@
 use bonsaidb_pot::{Tree, Value};
 
 use crate::expr::evaluate::edit_distance;
-use crate::value::types::{Absent, Name, Others, Tagging, Type};
+use crate::value::types::{Absent, Name, Tagging, Type};
 use crate::value::unordered_hash::{of_order, of_value};
 
 /// Whether a type lists the field or variant at `path`. An opaque part lists none.
@@ -75,7 +75,7 @@ pub fn has_hidden_names(ty: &Type) -> bool {
 pub(super) fn hides_names(ty: &Type) -> bool {
     match ty {
         Type::Opaque => true,
-        Type::Struct(one) => one.others == Others::Hidden,
+        Type::Struct(one) => one.hides_names(),
         Type::Enum(one) => one.tagging == Tagging::Untagged,
         _ => false,
     }

@@ -4,7 +4,7 @@ use bonsaidb_collections::IteratorExt;
 use bonsaidb_pot::Tree;
 
 use super::location::Location;
-use crate::value::types::{Kind, Others, Type};
+use crate::value::types::{Kind, Type};
 
 /// Returns the value without the names that the type lacks, and with its own names in place of aliases.
 pub(super) fn project<'a>(ty: &'a Type, stored: &Tree<'a>) -> Tree<'a> {
@@ -47,6 +47,6 @@ fn read_key<'a>(location: &Location<'a>, key: &Tree<'a>, tag: Option<&str>) -> O
     };
     match structure.field(name) {
         Some(field) => Some(Tree::Name(&field.name)),
-        None => (structure.others == Others::Hidden).then(|| key.clone()),
+        None => structure.hides_names().then(|| key.clone()),
     }
 }

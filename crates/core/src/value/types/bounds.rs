@@ -80,7 +80,7 @@ impl Type {
                     names.push(&field.name);
                     names.extend(field.aliases.iter().chain(&field.with));
                 }
-                (names.len() + one.flattened.len(), false)
+                (names.len() + one.flattened().len(), false)
             }
             Self::Enum(one) => {
                 for variant in &one.variants {

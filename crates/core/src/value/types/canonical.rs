@@ -5,7 +5,7 @@
 
 use bonsaidb_collections::{sort, sort_by_key};
 
-use super::{Absent, DocumentType, Enum, Name, Primitive, Struct, Tagging, Type};
+use super::{Absent, DocumentType, Enum, Name, Others, Primitive, Struct, Tagging, Type};
 
 pub(super) struct CanonicalForm {
     bytes: Vec<u8>,
@@ -68,10 +68,18 @@ impl CanonicalForm {
     }
 
     fn structure(&mut self, one: &Struct) {
-        for flattened in &one.flattened {
-            self.parent(&[16], [flattened]);
+        match &one.others {
+            Others::Ignored => self.bytes.extend([13, 0]),
+            Others::Denied => self.bytes.extend([13, 1]),
+            Others::Hidden => self.bytes.extend([13, 2]),
+            Others::Flattened(all) => {
+                self.bytes.extend([13, 3]);
+                self.number(all.len());
+                for flattened in all {
+                    self.ty(flattened);
+                }
+            }
         }
-        self.bytes.extend([13, one.others as u8]);
         self.number(one.fields.len());
         let mut fields = Vec::from_iter(&one.fields);
         sort_by_key(&mut fields, |field| &field.name);

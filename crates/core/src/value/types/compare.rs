@@ -6,8 +6,8 @@ use std::collections::HashSet;
 use bonsaidb_collections::IteratorExt;
 
 use super::{
-    Absent, Change, DEPTH_MAX, Difference, Enum, Field, Kind, Known, Node, Others, Primitive, Step,
-    Struct, Tagging, Type,
+    Absent, Change, DEPTH_MAX, Difference, Enum, Field, Kind, Known, Node, Primitive, Step, Struct,
+    Tagging, Type,
 };
 
 /// The most recursive types that are compared with a type that differs from them in form. Others agree.
@@ -233,10 +233,9 @@ impl Comparison {
                 this.fields((above_writer, written), (above_reader, read));
             });
         }
-        let is_new =
-            |field: &&Field| writer.others != Others::Hidden && !matched.contains(&&field.name);
+        let is_new = |field: &&Field| !writer.hides_names() && !matched.contains(&&field.name);
         let new = reader.fields.iter().filter(is_new).collect_vec();
-        for written in gone.iter().filter(|_| reader.others != Others::Hidden) {
+        for written in gone.iter().filter(|_| !reader.hides_names()) {
             let change = match new.iter().find(|new| may_replace(written, new)) {
                 Some(new) => Change::FieldReplaced(new.name.clone()),
                 None => Change::FieldRemoved,
@@ -246,9 +245,9 @@ impl Comparison {
         for read in new {
             self.at(step(read), |this| this.add(Change::FieldAdded(read.absent)));
         }
-        let is_only = writer.flattened.len() == 1 && reader.flattened.len() == 1;
-        let mut unmatched = reader.flattened.iter().collect_vec();
-        for written in &writer.flattened {
+        let is_only = writer.flattened().len() == 1 && reader.flattened().len() == 1;
+        let mut unmatched = reader.flattened().iter().collect_vec();
+        for written in writer.flattened() {
             let is_same = |read: &&Type| is_same_flattened(written, read, is_only);
             if let Some(position) = unmatched.iter().position(is_same) {
                 let read = unmatched.remove(position);

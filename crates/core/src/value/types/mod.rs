@@ -119,22 +119,21 @@ pub struct Struct {
     pub fields: Vec<Field>,
     /// The treatment of other names.
     pub others: Others,
-    /// The flattened types that are no structs: enums, options and maps. They tell two releases apart, but no walk over a value
-    /// enters them, so their names are [hidden](Others::Hidden).
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub flattened: Vec<Type>,
 }
 
 /// What a struct does with a name that is none of its listed fields.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Others {
     /// It skips the value.
     #[default]
     Ignored,
     /// It fails, by `deny_unknown_fields`.
     Denied,
-    /// It may read the value, since it flattens a map or a type whose names are not known.
+    /// It may read the value, since it flattens a type whose names are not known.
     Hidden,
+    /// It may read the value, since it flattens these enums, options or maps. They tell two releases apart, but no walk over a
+    /// value enters them.
+    Flattened(Vec<Type>),
 }
 
 /// A named field.
@@ -257,7 +256,7 @@ impl Type {
     /// Returns its [children](Self::children), and then the types that it [flattens](Struct::flattened).
     pub(crate) fn parts(&self) -> impl Iterator<Item = &Self> {
         let flattened = match self {
-            Self::Struct(one) => &one.flattened[..],
+            Self::Struct(one) => one.flattened(),
             _ => &[],
         };
         self.children().chain(flattened)
@@ -268,12 +267,13 @@ impl Type {
             Self::Known(_, one) | Self::Option(one) | Self::List(one) | Self::Set(one) => vec![one],
             Self::Map(both) => both.iter_mut().collect_vec(),
             Self::Tuple(all) => all.iter_mut().collect_vec(),
-            Self::Struct(one) => one
-                .fields
-                .iter_mut()
-                .map(|field| &mut field.ty)
-                .chain(&mut one.flattened)
-                .collect_vec(),
+            Self::Struct(Struct { fields, others }) => {
+                let mut parts = fields.iter_mut().map(|field| &mut field.ty).collect_vec();
+                if let Others::Flattened(all) = others {
+                    parts.extend(all);
+                }
+                parts
+            }
             Self::Enum(one) => one.variants.iter_mut().map(|one| &mut one.ty).collect_vec(),
             _ => Vec::new(),
         }
@@ -285,6 +285,19 @@ impl Struct {
     pub fn field(&self, name: &str) -> Option<&Field> {
         let reads = |one: &&Field| one.name == name || one.aliases.iter().any(|one| one == name);
         self.fields.iter().find(reads)
+    }
+
+    /// Whether it may read names that are none of its fields.
+    pub const fn hides_names(&self) -> bool {
+        matches!(self.others, Others::Hidden | Others::Flattened(_))
+    }
+
+    /// Returns the described enums, options and maps that it flattens.
+    pub fn flattened(&self) -> &[Type] {
+        match &self.others {
+            Others::Flattened(all) => all,
+            _ => &[],
+        }
     }
 }
 

@@ -407,7 +407,7 @@ fn follow<'a>(ty: &'a Type, path: &[Step]) -> Option<&'a Type> {
         (Type::Struct(one), Step::Field(name)) => &one.field(name)?.ty,
         (Type::Enum(one), Step::Variant(name)) => &one.variant(name)?.ty,
         (Type::Struct(one), Step::Flattened { variant, .. }) => {
-            let mut all = one.flattened.iter();
+            let mut all = one.flattened().iter();
             all.find_map(|ty| match (ty.required(), variant) {
                 (Type::Enum(one), Some(name)) => Some(&one.variant(name)?.ty),
                 (Type::Struct(_), None) => Some(ty),

@@ -3,7 +3,7 @@
 use std::ops::{Index, IndexMut};
 
 use bonsaidb_core::internal::value::json::Answer;
-use bonsaidb_core::internal::value::types::{Enum, Known, Others, Primitive, Tagging, Type};
+use bonsaidb_core::internal::value::types::{Enum, Known, Primitive, Tagging, Type};
 use foldhash::HashMap;
 
 use super::names::{folded, has_spellings};
@@ -152,7 +152,7 @@ impl Plan {
                     .iter()
                     .zip(&children)
                     .for_each(|(field, id)| declare(&field.name, &field.aliases, id));
-                node.is_closed = one.others != Others::Hidden;
+                node.is_closed = !one.hides_names();
                 Target::Struct
             }
             Type::Enum(one) if one.tagging != Tagging::Untagged => {

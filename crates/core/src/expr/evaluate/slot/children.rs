@@ -11,7 +11,7 @@ use crate::expr::evaluate::errors::{uncheckable, unknown_field};
 use crate::expr::evaluate::fuel::Fuel;
 use crate::expr::syntax::Segment;
 use crate::value::serialization::Value;
-use crate::value::types::{Enum, Kind, Others, Primitive, Step, Struct, Tagging, Type};
+use crate::value::types::{Enum, Kind, Primitive, Step, Struct, Tagging, Type};
 use crate::{Error, Result};
 
 /// The most options around a type. A newtype may be an option of itself.
@@ -83,7 +83,7 @@ impl Slot {
                 self.require_stored_field(of, index, name, fuel)?;
                 Ok(self.child(index, Some(field_step(name))))
             }
-            None if of.others == Others::Hidden => {
+            None if of.hides_names() => {
                 let found = self.unlisted_field(name, segment, fuel)?;
                 found.ok_or_else(|| hides(segment))
             }

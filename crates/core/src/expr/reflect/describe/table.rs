@@ -215,7 +215,7 @@ impl Describer {
         if fields.table.has(None, Attribute::DenyUnknownFields) {
             described.others = Others::Denied;
         }
-        let mut defaults = None;
+        let (mut defaults, mut flattened) = (None, Vec::new());
         for number in fields.read() {
             if fields.role(number) != Role::Flattened {
                 described
@@ -229,21 +229,23 @@ impl Describer {
                         lift(&mut field.ty, 1);
                         described.fields.push(field);
                     }
-                    for mut flattened in inner.flattened {
-                        lift(&mut flattened, 1);
-                        described.flattened.push(flattened);
-                    }
-                    if inner.others == Others::Hidden {
-                        described.others = Others::Hidden;
-                    }
-                }
-                other => {
-                    described.others = Others::Hidden;
-                    if other != Type::Opaque {
-                        described.flattened.push(other);
+                    match inner.others {
+                        Others::Hidden => described.others = Others::Hidden,
+                        Others::Flattened(mut all) => {
+                            for ty in &mut all {
+                                lift(ty, 1);
+                            }
+                            flattened.append(&mut all);
+                        }
+                        Others::Ignored | Others::Denied => {}
                     }
                 }
+                Type::Opaque => described.others = Others::Hidden,
+                other => flattened.push(other),
             }
+        }
+        if !flattened.is_empty() {
+            described.others = Others::Flattened(flattened);
         }
         described
     }

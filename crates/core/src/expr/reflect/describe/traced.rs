@@ -104,11 +104,7 @@ impl Describer {
             Some(Fault::UnknownField) => Others::Denied,
             _ => Others::Ignored,
         };
-        Type::Struct(Struct {
-            fields,
-            others,
-            ..Struct::default()
-        })
+        Type::Struct(Struct { fields, others })
     }
 
     /// Returns each field's name and aliases. Serde lists them together, and names the field if it gets two of them.
