@@ -3,6 +3,7 @@
 mod access_rules;
 mod deployment;
 mod expired_default;
+mod flattened;
 mod keep;
 mod migrations;
 mod opaque_parts;

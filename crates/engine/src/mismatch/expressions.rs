@@ -147,12 +147,28 @@ impl Mismatch {
         location.parts.last().copied().filter(|_| has_elements)
     }
 
+    /// Returns the type that a struct flattens, if a segment names its field, its variant or its tag.
+    fn flattened_with(&self, index: usize, segment: &Segment) -> Option<usize> {
+        let location = self.locations.resolve(index);
+        let name = match segment {
+            Segment::Name(name) if !location.names.contains_key(&**name) => name,
+            Segment::Member(name) => name,
+            _ => return None,
+        };
+        location.flattened.iter().copied().find(|part| {
+            let Location { form, names, .. } = &self.locations.0[*part];
+            names.contains_key(&**name)
+                || matches!(form, Form::Enum(Tagging::Internal(tag) | Tagging::Adjacent(tag, _), _) if tag == name)
+        })
+    }
+
     /// Returns the location at the end of a path, if it is described. Fails if a name on the way has changed.
     fn follow(&self, mut index: usize, path: &[Segment]) -> Result<Option<usize>, Arc<Cause>> {
         if let Some(Segment::Compute(_)) = path.first() {
             return self.check_value(index, path, Use::Order).map(|()| None);
         }
         for segment in path {
+            index = self.flattened_with(index, segment).unwrap_or(index);
             let location = self.locations.resolve(index);
             let next = match (&location.form, segment) {
                 // The rest is checked against the types of the target.
@@ -172,7 +188,13 @@ impl Mismatch {
                 }
                 // A flattened struct and a newtype have no location of their own.
                 (_, Segment::Member(_) | Segment::Lower) => Some(index),
-                (Form::Struct(_), Segment::Name(name)) => location.names.get(&**name).copied(),
+                (Form::Struct(_), Segment::Name(name)) => {
+                    let field = location.names.get(&**name).copied();
+                    // Otherwise it may be a field of any flattened variant.
+                    let mut flattened = location.flattened.iter().filter(|_| field.is_none());
+                    flattened.try_for_each(|part| self.check_use(Some(*part), Use::Value))?;
+                    field
+                }
                 (Form::Tuple, Segment::Index(position)) => {
                     let position = usize::try_from(*position).ok();
                     let part = position.and_then(|position| location.parts.get(position));

@@ -54,6 +54,8 @@ pub(super) struct Location {
     pub needed: usize,
     /// The locations one level below. A map has its keys first.
     pub parts: Vec<usize>,
+    /// The locations of the types that this struct flattens, which describe the same value as it.
+    pub flattened: Vec<usize>,
     /// The location of each name and alias of a field or variant.
     pub names: BTreeMap<Name, usize>,
     /// The name of this field or variant means something else to the other type.
@@ -87,20 +89,24 @@ pub(super) struct Locations(pub Vec<Location>);
 impl Locations {
     pub fn of(ty: &Type) -> Self {
         let mut locations = Self(Vec::new());
-        locations.add(ty, &mut Vec::new());
+        locations.add(ty, &mut Vec::new(), 0);
         locations
     }
 
-    fn add(&mut self, ty: &Type, above: &mut Vec<usize>) -> usize {
+    fn add(&mut self, ty: &Type, above: &mut Vec<usize>, same_value: usize) -> usize {
         let index = self.0.len();
         self.0.push(Location::default());
-        self.fill(index, ty, above);
+        self.fill(index, ty, above, same_value);
         index
     }
 
-    /// `above` has the location of each type that contains `ty`.
-    fn fill(&mut self, index: usize, ty: &Type, above: &mut Vec<usize>) {
-        let target = |levels: u16| above.get(above.len().checked_sub(levels.into())?).copied();
+    /// `above` has the location of each type that contains `ty`. The last `same_value` of them describe the same value as it, so a
+    /// walk that returned to one of those would not end.
+    fn fill(&mut self, index: usize, ty: &Type, above: &mut Vec<usize>, same_value: usize) {
+        let target = |levels: u16| {
+            let levels = Some(usize::from(levels)).filter(|levels| *levels > same_value)?;
+            above.get(above.len().checked_sub(levels)?).copied()
+        };
         let location = &mut self.0[index];
         location.kind = ty.kind();
         location.is_optional |= matches!(ty, Type::Option(_));
@@ -116,10 +122,11 @@ impl Locations {
         };
         above.push(index);
         if let Type::Option(inner) | Type::Known(_, inner) = ty {
-            self.fill(index, inner, above);
+            self.fill(index, inner, above, same_value + 1);
         } else {
+            let is_inline = matches!(ty, Type::Enum(one) if one.tagging.is_inline());
             for (position, child) in ty.children().enumerate() {
-                let part = self.add(child, above);
+                let part = self.add(child, above, if is_inline { same_value + 1 } else { 0 });
                 let is_needed =
                     matches!(ty, Type::Struct(one) if one.fields[position].absent == Absent::Error);
                 self.0[part].is_needed = is_needed;
@@ -129,6 +136,17 @@ impl Locations {
                 location
                     .names
                     .extend(names(ty, position).map(|name| (name, part)));
+            }
+        }
+        if let Type::Struct(one) = ty {
+            for flattened in one.flattened() {
+                // A map would take the fields of the struct for its entries.
+                let flattened = match flattened.required() {
+                    Type::Struct(_) | Type::Enum(_) => flattened,
+                    _ => &Type::Opaque,
+                };
+                let part = self.add(flattened, above, same_value + 1);
+                self.0[index].flattened.push(part);
             }
         }
         above.pop();
@@ -173,9 +191,14 @@ impl Locations {
         path.iter().try_fold(0, |index, step| {
             let location = self.resolve(index);
             let part = match step {
-                // The variants of a flattened enum have no locations, and may have the name of a field.
-                Step::Flattened { .. } => None,
-                Step::Variant(_) if matches!(location.form, Form::Struct(_)) => None,
+                Step::Flattened {
+                    position, variant, ..
+                } => {
+                    let part = location.flattened.get(*position)?;
+                    variant
+                        .as_ref()
+                        .map_or(Some(part), |name| self.0[*part].names.get(name))
+                }
                 Step::Field(name) | Step::Variant(name) => location.names.get(name),
                 Step::Position(position) => location.parts.get(*position).or(location.parts.last()),
                 Step::Element => location.parts.last(),
@@ -191,7 +214,8 @@ impl Locations {
         while std::mem::take(&mut has_changed) {
             for index in (0..self.0.len()).rev() {
                 let location = &self.0[index];
-                let parts = || location.parts.iter().map(|part| &self.0[*part]);
+                let parts = || location.parts.iter().chain(&location.flattened);
+                let parts = || parts().map(|part| &self.0[*part]);
                 let inside = || parts().chain([self.resolve(index)]);
                 let changed = parts().find_map(|part| part.changed.clone());
                 let below = changed.or_else(|| inside().find_map(|one| one.changed_below.clone()));

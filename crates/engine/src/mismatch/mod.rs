@@ -302,9 +302,19 @@ impl Mismatch {
     /// Either name of a merged variant would match both.
     fn mark_merged(&mut self, difference: &Difference, other: &str) {
         let (parent, cause) = (parent(difference), cause(difference, MERGED));
-        let other = [parent, &[Step::Variant(other.to_owned().into())]].concat();
+        let mut path = difference.path.clone();
+        if let Some(
+            Step::Variant(name)
+            | Step::Flattened {
+                variant: Some(name),
+                ..
+            },
+        ) = path.last_mut()
+        {
+            *name = other.to_owned().into();
+        }
         self.mark(&difference.path, |at| &mut at.changed, &cause);
-        self.mark(&other, |at| &mut at.changed, &cause);
+        self.mark(&path, |at| &mut at.changed, &cause);
         self.mark_variants(parent);
     }
 

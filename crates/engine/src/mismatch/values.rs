@@ -97,15 +97,16 @@ impl Walk<'_> {
         (self.visitor)(index, value)?;
         let locations = self.locations;
         let location = locations.resolve(index);
-        // The stored value does not tell its variant.
-        if let Form::Enum(Tagging::Untagged, _) = location.form {
-            for variant in &location.parts {
-                self.spend(value)?;
-                if may_read(locations, locations.resolve(*variant), value) {
-                    self.visit(*variant, value)?;
-                }
+        // The stored value does not tell its untagged variant, or whether it has a flattened `Option`.
+        let inline = match location.form {
+            Form::Enum(Tagging::Untagged, _) => &location.parts,
+            _ => &location.flattened,
+        };
+        for part in inline {
+            self.spend(value)?;
+            if may_read(locations, locations.resolve(*part), value) {
+                self.visit(*part, value)?;
             }
-            return Ok(());
         }
         let visit = |(part, value): (&usize, &Value)| self.visit(*part, value);
         match (&location.form, value) {
@@ -117,7 +118,8 @@ impl Walk<'_> {
                 let all = entries.iter().flat_map(|(key, value)| [key, value]);
                 location.parts.iter().cycle().zip(all).try_for_each(visit)
             }
-            (Form::Struct(_), _) => fields(value)
+            // The name of a flattened variant stands among other fields.
+            (Form::Struct(_) | Form::Enum(Tagging::External, _), Value::Map(_)) => fields(value)
                 .filter_map(|(name, value)| Some((location.names.get(name)?, value)))
                 .try_for_each(visit),
             (Form::Enum(tagging, _), _) => variant(tagging, value)
@@ -141,7 +143,7 @@ impl Walk<'_> {
     }
 }
 
-/// Whether a variant has the kind of a value, and finds the fields that it needs, under any of their names.
+/// Whether a variant or a flattened type has the kind of a value, and finds the fields that it needs, under any of their names.
 fn may_read(locations: &Locations, variant: &Location, value: &Value) -> bool {
     let field =
         |name: &str| (variant.names.get(name)).or_else(|| Some(&variant.missed.get(name)?.0));
@@ -235,4 +237,35 @@ fn has_kind(location: &Location, value: &Value) -> bool {
         Value::Map(_) => &[Kind::Map],
     };
     location.kind.is_none_or(|kind| kinds.contains(&kind))
+}
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::internal::value::types::{Enum, Others, Struct, Type, Variant};
+
+    use super::*;
+
+    /// No Rust type is serializable that way, but a client may send its description.
+    #[test]
+    fn the_walk_by_a_type_that_flattens_itself_ends() {
+        let itself = Variant {
+            ty: Type::Recursive(2),
+            ..Variant::default()
+        };
+        let flattened = Type::Enum(Enum {
+            variants: vec![itself],
+            tagging: Tagging::Untagged,
+            has_other: false,
+        });
+        let ty = Type::Struct(Struct {
+            fields: Vec::new(),
+            others: Others::Flattened(vec![flattened]),
+        });
+        let mut walk = Walk {
+            locations: &Locations::of(&ty),
+            visitor: &|_, _| Ok(()),
+            steps: 100,
+        };
+        walk.visit(0, &Value::Map(Vec::new())).unwrap();
+    }
 }

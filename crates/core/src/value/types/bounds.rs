@@ -92,8 +92,7 @@ impl Type {
                     Tagging::Adjacent(tag, content) => names.extend([tag, content]),
                     Tagging::External | Tagging::Untagged => {}
                 }
-                let is_inline = matches!(one.tagging, Tagging::Internal(_) | Tagging::Untagged);
-                (names.len(), is_inline)
+                (names.len(), one.tagging.is_inline())
             }
             Self::Known(..) | Self::Option(_) => (1, true),
             other => (other.children().count(), false),

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 
 use bonsaidb_collections::IteratorExt;
 
+use super::flattened::Reads;
 use super::{
     Absent, Change, DEPTH_MAX, Difference, Enum, Field, Kind, Known, Node, Primitive, Step, Struct,
     Tagging, Type,
@@ -233,12 +234,20 @@ impl Comparison {
                 this.fields((above_writer, written), (above_reader, read));
             });
         }
-        let is_new = |field: &&Field| !writer.hides_names() && !matched.contains(&&field.name);
+        // A field may have moved into or out of a flattened type. In doubt, only what could give a wrong value is reported.
+        let is_new = |one: &&Field| match writer.flattens(&one.name) {
+            _ if matched.contains(&&one.name) => false,
+            Reads::No => true,
+            Reads::Maybe => one.absent != Absent::Error,
+            Reads::Yes => false,
+        };
         let new = reader.fields.iter().filter(is_new).collect_vec();
-        for written in gone.iter().filter(|_| !reader.hides_names()) {
-            let change = match new.iter().find(|new| may_replace(written, new)) {
-                Some(new) => Change::FieldReplaced(new.name.clone()),
-                None => Change::FieldRemoved,
+        for written in gone {
+            let successor = new.iter().find(|new| may_replace(written, new));
+            let change = match (reader.flattens(&written.name), successor) {
+                (Reads::Yes, _) | (Reads::Maybe, None) => continue,
+                (_, Some(new)) => Change::FieldReplaced(new.name.clone()),
+                (Reads::No, None) => Change::FieldRemoved,
             };
             self.at(step(written), |this| this.add(change));
         }
@@ -246,20 +255,25 @@ impl Comparison {
             self.at(step(read), |this| this.add(Change::FieldAdded(read.absent)));
         }
         let is_only = writer.flattened().len() == 1 && reader.flattened().len() == 1;
-        let mut unmatched = reader.flattened().iter().collect_vec();
+        let mut unmatched = reader.flattened().iter().enumerate().collect_vec();
         for written in writer.flattened() {
-            let is_same = |read: &&Type| is_same_flattened(written, read, is_only);
-            if let Some(position) = unmatched.iter().position(is_same) {
-                let read = unmatched.remove(position);
-                self.flattened((above_writer, written), (above_reader, read));
+            let is_same = |(_, read): &(_, &Type)| is_same_flattened(written, read, is_only);
+            if let Some(found) = unmatched.iter().position(is_same) {
+                let (position, read) = unmatched.remove(found);
+                self.flattened(position, (above_writer, written), (above_reader, read));
             }
         }
     }
 
     /// Compares two flattened types, and gives each path into them its [`Step::Flattened`].
-    fn flattened(&mut self, writer: Child<'_>, reader: Child<'_>) {
+    fn flattened(&mut self, position: usize, writer: Child<'_>, reader: Child<'_>) {
         let (first, depth) = (self.found.len(), self.path.len());
         self.children(writer, reader);
+        let step = |variant, name| Step::Flattened {
+            position,
+            variant,
+            name,
+        };
         for Difference { path, .. } in &mut self.found[first..] {
             match (&path[depth..], reader.1.required()) {
                 ([], _) => {}
@@ -269,13 +283,9 @@ impl Comparison {
                         (Tagging::Adjacent(_, content), _) => Some(content.clone()),
                         (Tagging::Internal(_) | Tagging::Untagged, _) => None,
                     };
-                    let variant = Some(variant.clone());
-                    path[depth] = Step::Flattened { variant, name };
+                    path[depth] = step(Some(variant.clone()), name);
                 }
-                _ => {
-                    let (variant, name) = (None, None);
-                    path.insert(depth, Step::Flattened { variant, name });
-                }
+                _ => path.insert(depth, step(None, None)),
             }
         }
     }

@@ -22,9 +22,11 @@ pub enum Step {
     Variant(Name),
     /// A [flattened](super::Struct::flattened) enum or optional struct.
     Flattened {
+        /// Its position among those that the reader flattens.
+        position: usize,
         /// The variant of the enum.
         variant: Option<Name>,
-        /// Its name in a path: the one under which its fields are stored, if any. No walk over a value knows the variant.
+        /// Its name in a path: the one under which its fields are stored, if any. The merge does not know the variant.
         name: Option<Name>,
     },
     /// A position in a tuple.

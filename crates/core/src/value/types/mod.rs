@@ -8,6 +8,7 @@ mod canonical;
 mod compare;
 mod difference;
 mod document_type;
+mod flattened;
 mod node;
 
 use std::borrow::Cow;
@@ -131,8 +132,8 @@ pub enum Others {
     Denied,
     /// It may read the value, since it flattens a type whose names are not known.
     Hidden,
-    /// It may read the value, since it flattens these enums, options or maps. They tell two releases apart, but no walk over a
-    /// value enters them.
+    /// It may read the value, since it flattens these enums, options or maps, and perhaps an opaque type. They tell two releases
+    /// apart, but the merge of unknown fields does not enter them.
     Flattened(Vec<Type>),
 }
 
@@ -292,12 +293,19 @@ impl Struct {
         matches!(self.others, Others::Hidden | Others::Flattened(_))
     }
 
-    /// Returns the described enums, options and maps that it flattens.
+    /// Returns the types of [`Others::Flattened`].
     pub fn flattened(&self) -> &[Type] {
         match &self.others {
             Others::Flattened(all) => all,
             _ => &[],
         }
+    }
+}
+
+impl Tagging {
+    /// Whether the content of a variant is the stored value itself, and no part of it.
+    pub const fn is_inline(&self) -> bool {
+        matches!(self, Self::Internal(_) | Self::Untagged)
     }
 }
 

@@ -406,8 +406,15 @@ fn follow<'a>(ty: &'a Type, path: &[Step]) -> Option<&'a Type> {
     let part = match (ty.required(), step) {
         (Type::Struct(one), Step::Field(name)) => &one.field(name)?.ty,
         (Type::Enum(one), Step::Variant(name)) => &one.variant(name)?.ty,
-        (Type::Struct(one), Step::Flattened { variant, .. }) => {
-            let mut all = one.flattened().iter();
+        (
+            Type::Struct(one),
+            Step::Flattened {
+                position, variant, ..
+            },
+        ) => {
+            // Only the reader is sure to have it at this position.
+            let all = one.flattened();
+            let mut all = all.get(*position).into_iter().chain(all);
             all.find_map(|ty| match (ty.required(), variant) {
                 (Type::Enum(one), Some(name)) => Some(&one.variant(name)?.ty),
                 (Type::Struct(_), None) => Some(ty),

@@ -245,6 +245,7 @@ impl Describer {
             }
         }
         if !flattened.is_empty() {
+            flattened.extend(described.hides_names().then_some(Type::Opaque));
             described.others = Others::Flattened(flattened);
         }
         described
