@@ -5,9 +5,11 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use bonsaidb::core::uuid::Uuid;
 use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use tempfile::TempDir;
 
 use super::programs::{Nodes, Served, open, refused};
 
@@ -23,7 +25,8 @@ enum Role {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Undescribed {
-    kind: String,
+    #[serde(flatten)]
+    role: Role,
 }
 
 #[allow(clippy::unnecessary_wraps)]
@@ -53,7 +56,9 @@ macro_rules! beside {
                 {
                     let db = open::<Aliased>(&folder);
                     let found = Aliased::find(&db).filter(|one| one.phone.eq(5));
-                    found.documents().unwrap()[0].update(&db).unwrap();
+                    let mut found = found.documents().unwrap().remove(0);
+                    found.contents.phone = Some(6);
+                    found.update(&db).unwrap();
                 }
                 refused("`tel`", Tel::get(&1, &open::<Tel>(&folder)));
             }
@@ -223,4 +228,94 @@ fn a_field_may_move_into_a_variant_while_another_is_added() {
     before.push_into(&open::<Before>(&folder)).unwrap();
     let after = After::get(&1, &open::<After>(&folder)).unwrap().unwrap();
     assert_eq!(after.contents.rest, Role::Guest { host: Some(5) });
+}
+
+/// Defines releases of a bill, each with its own fields inside and beside a flattened enum.
+macro_rules! bills {
+    ($($bill:ident, $pay:ident { $($inside:tt)* }, { $($beside:tt)* };)*) => {$(
+        #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Fields)]
+        #[serde(tag = "kind")]
+        enum $pay { Card { cents: u32, $($inside)* }, Cash }
+
+        #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
+        #[collection(name = "bills")]
+        struct $bill { #[serde(flatten)] pay: $pay, $($beside)* }
+    )*};
+}
+
+#[test]
+fn an_old_client_sets_another_variant_unless_it_would_drop_a_value() {
+    bills! {
+        Old, OldPay {}, {};
+        New, NewPay {}, { #[serde(skip_serializing_if = "Option::is_none")] note: Option<u8> };
+    }
+    let server = Served::with::<New>();
+    let (old, new) = (server.client::<Old>(), server.client::<New>());
+    let write_after = |note| {
+        let pay = NewPay::Card { cents: 1 };
+        New { pay, note }.overwrite_into(&1, &new).unwrap();
+        let mut bill = Old::get(&1, &old).unwrap().unwrap();
+        bill.contents.pay = OldPay::Cash;
+        bill.update(&old)
+    };
+    write_after(None).unwrap();
+    refused("`note`", write_after(Some(1)));
+}
+
+#[test]
+fn the_generated_default_of_a_flattened_variant_is_stored() {
+    bills! {
+        Old, OldPay {}, {};
+        New, NewPay { #[serde(default = "Uuid::now_v7")] token: Uuid }, {};
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let pay = OldPay::Card { cents: 1 };
+    Old { pay }.push_into(&open::<Old>(&folder)).unwrap();
+    let db = open::<New>(&folder);
+    let read = || New::get(&1, &db).unwrap().unwrap().contents;
+    assert_eq!(read(), read());
+}
+
+#[test]
+fn a_restore_refuses_a_rename_in_a_flattened_variant() {
+    bills! {
+        Old, OldPay { bank: Option<u8> }, {};
+        New, NewPay { issuer: Option<u8> }, {};
+    }
+    fn storage<S: Schema>(folder: &TempDir) -> Storage {
+        let configuration = StorageConfiguration::new(folder).with_schema::<S>();
+        Storage::open(configuration.unwrap()).unwrap()
+    }
+    let [old, backup, new] = [(); 3].map(|()| tempfile::tempdir().unwrap());
+    let (old, backup) = (storage::<Old>(&old), backup.path().to_owned());
+    let db = old.create_database::<Old>("work", false).unwrap();
+    let (cents, bank) = (1, Some(7));
+    let pay = OldPay::Card { cents, bank };
+    Old { pay }.push_into(&db).unwrap();
+    old.backup(&backup).unwrap();
+    let refusal = storage::<New>(&new).restore(&backup).unwrap_err();
+    assert!(
+        refusal.to_string().contains("alias = \"bank\""),
+        "{refusal}"
+    );
+}
+
+#[test]
+fn an_old_client_does_not_erase_a_variant_that_it_reads_as_none() {
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Fields)]
+    #[serde(tag = "kind")]
+    enum Roles {
+        Guest { host: Option<u32> },
+        Member { since: u32 },
+    }
+    beside!(Old, Option<Role>, (name = "people"), tel);
+    beside!(New, Option<Roles>, (name = "people"), tel);
+
+    let server = Served::with::<New>();
+    let member = from::<New>(&json!({ "kind": "Member", "since": 3 }));
+    member.push_into(&server.client::<New>()).unwrap();
+    let old = server.client::<Old>();
+    let mut person = Old::get(&1, &old).unwrap().unwrap();
+    person.contents.tel = Some(5);
+    refused("`since`", person.update(&old));
 }

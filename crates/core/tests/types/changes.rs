@@ -49,6 +49,10 @@ fields! {
     struct FlatTwiceB { #[serde(flatten)] inner: FlatEnumB, #[serde(flatten)] three: Three }
     struct FlatOptionA { #[serde(flatten)] inner: Option<A<Option<u8>>> }
     struct FlatOptionB { #[serde(flatten)] inner: Option<B<Option<u8>>> }
+    struct FlatLoneA { #[serde(flatten)] two: Two, #[serde(flatten)] inner: Option<A<Option<u8>>> }
+    struct FlatLoneB { #[serde(flatten)] two: Two, #[serde(flatten)] inner: Option<Aliased> }
+    struct FlatMixedA { #[serde(flatten)] hidden: Flat<Two>, #[serde(flatten)] inner: FlatOptionA }
+    struct FlatMixedB { #[serde(flatten)] hidden: Flat<Two>, #[serde(flatten)] inner: FlatOptionB }
     struct FlatTreeA { a: u8, #[serde(flatten)] inner: Holding<Box<FlatTreeA>> }
     struct FlatTreeB { a: u16, #[serde(flatten)] inner: Holding<Box<FlatTreeB>> }
     struct WithMillis { #[serde(with = "chrono::serde::ts_milliseconds")] a: DateTime<Utc> }
@@ -145,6 +149,8 @@ rows! {
     flat_twice: FlatTwiceA, FlatTwiceB => "New VariantAdded, a FieldReplaced(b)",
         "b FieldReplaced(a), New VariantRemoved";
     flat_option: FlatOptionA, FlatOptionB => "a FieldReplaced(b)", "b FieldReplaced(a)";
+    flat_lone: FlatLoneA, FlatLoneB => "b FieldRenamed(a)", "a FieldRenamedByWriter(b)";
+    flat_mixed: FlatMixedA, FlatMixedB => "a FieldReplaced(b)", "b FieldReplaced(a)";
     flat_tree: FlatTreeA, FlatTreeB => "a Widened", "a Narrowed";
     with: WithMillis, WithSeconds => "a WithChanged(chrono::serde::ts_milliseconds)",
         "a WithChanged(chrono::serde::ts_seconds)";

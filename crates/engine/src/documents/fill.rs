@@ -14,7 +14,7 @@ use bonsaidb_collections::{IteratorExt, sort};
 use bonsaidb_core as core;
 use bonsaidb_core::internal::catalog::CollectionDefinition;
 use bonsaidb_core::internal::value::types::{
-    Absent, Change, DocumentType, Fingerprint, Type, compare,
+    Change, Difference, DocumentType, Fingerprint, Type, compare,
 };
 use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_store::{Database, Plan, Read, Snapshot, TableId};
@@ -49,8 +49,8 @@ impl ComputedFields {
             .filter_map(|version| Some((version, definition.previous_type(version)?)));
         let mut found = Vec::new();
         for (version, reader) in previous.chain([(own.version, own.contents.clone())]) {
-            let mut paths = Vec::new();
-            find_computed(&reader, &mut Vec::new(), &mut paths);
+            let computed = reader.computed_fields();
+            let mut paths = computed.iter().map(Difference::field).collect_vec();
             let others = recorded.all().filter(|other| !Arc::ptr_eq(other, own));
             for other in others.filter(|other| other.version == version) {
                 let differences = compare(&other.contents, &reader).into_iter();
@@ -100,41 +100,6 @@ impl ComputedFields {
     fn paths(&self) -> impl Iterator<Item = (u16, &String)> {
         let versions = self.0.iter();
         versions.flat_map(|one| one.paths.iter().map(move |path| (one.version, path)))
-    }
-}
-
-fn find_computed(ty: &Type, path: &mut Vec<String>, found: &mut Vec<String>) {
-    let mut below = |name: String, ty: &Type, is_computed: bool| {
-        path.push(name);
-        found.extend(is_computed.then(|| path.join(".")));
-        find_computed(ty, path, found);
-        path.pop();
-    };
-    match ty {
-        Type::Struct(one) => {
-            for field in &one.fields {
-                below(
-                    field.name.to_string(),
-                    &field.ty,
-                    field.absent == Absent::Computed,
-                );
-            }
-        }
-        Type::Enum(one) => {
-            for variant in &one.variants {
-                below(variant.name.to_string(), &variant.ty, false);
-            }
-        }
-        Type::Tuple(all) => {
-            for (position, ty) in all.iter().enumerate() {
-                below(position.to_string(), ty, false);
-            }
-        }
-        _ => {
-            for child in ty.children() {
-                find_computed(child, path, found);
-            }
-        }
     }
 }
 

@@ -11,7 +11,7 @@ mod values;
 use std::sync::Arc;
 
 use bonsaidb_core::internal::value::types::{
-    Absent, Change, Difference, DocumentType, Step, Type, compare,
+    Absent, Change, Difference, DocumentType, Step, compare,
 };
 
 pub(crate) use self::cache::Mismatches;
@@ -141,23 +141,23 @@ impl Mismatch {
     fn mark_computed(&mut self, caller: &DocumentType, own: &DocumentType) {
         let mut filled = Vec::<usize>::new();
         if own.version == caller.version {
-            let mut add = |path: &[Step]| filled.extend(self.locations.find(path));
-            each_computed(&own.contents, &mut Vec::new(), &mut add);
+            let computed = own.contents.computed_fields();
+            filled.extend(
+                computed
+                    .iter()
+                    .filter_map(|one| self.locations.find(&one.path)),
+            );
         }
-        each_computed(&caller.contents, &mut Vec::new(), &mut |path| {
-            if let Some((location, field)) = self.find_field(path)
+        for difference in caller.contents.computed_fields() {
+            if let Some((location, field)) = self.find_field(&difference.path)
                 && !filled.contains(&field)
             {
-                let difference = Difference {
-                    path: path.to_vec(),
-                    change: Change::FieldAdded(Absent::Computed),
-                };
                 location
                     .computed
                     .insert(field, cause(&difference, COMPUTED));
                 (self.matters, self.may_miss_fields) = (true, true);
             }
-        });
+        }
     }
 
     /// Returns the struct that has the field at the end of a path, and the location of that field.
@@ -342,26 +342,6 @@ impl Mismatch {
     /// Fails if a view whose fields are not known may have missed the values of one.
     pub fn check_custom_view(&self) -> Verdict {
         refuse(self.missed_by_views.as_ref())
-    }
-}
-
-/// Calls `visit` with the path of each field that has a computed default.
-fn each_computed(ty: &Type, path: &mut Vec<Step>, visit: &mut dyn FnMut(&[Step])) {
-    for (position, child) in ty.children().enumerate() {
-        let length = path.len();
-        path.extend(match ty {
-            Type::Struct(one) => Some(Step::Field(one.fields[position].name.clone())),
-            Type::Enum(one) => Some(Step::Variant(one.variants[position].name.clone())),
-            Type::Tuple(_) => Some(Step::Position(position)),
-            Type::Map(_) if position == 0 => Some(Step::Key),
-            Type::Map(_) | Type::List(_) | Type::Set(_) => Some(Step::Element),
-            _ => None,
-        });
-        if matches!(ty, Type::Struct(one) if one.fields[position].absent == Absent::Computed) {
-            visit(path);
-        }
-        each_computed(child, path, visit);
-        path.truncate(length);
     }
 }
 

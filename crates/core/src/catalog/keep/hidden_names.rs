@@ -32,13 +32,15 @@ struct Entry<'t, 'a> {
     location: Location<'a>,
     name: &'a str,
     value: &'t Tree<'a>,
+    /// The map that has it.
+    map: &'t Tree<'a>,
 }
 
 impl Keeper<'_> {
     /// Returns the paths of the stored names in opaque parts that `after` lacks, and that its writer may not know.
     ///
     /// The writer does not know a name that the round trip adds to `after`. If it `is_older`, it may not know any that it has left
-    /// out, apart from the keys of a map.
+    /// out, apart from the keys of a map and the described fields of a flattened variant.
     pub fn dropped_names(&self, stored: &[u8], after: &[u8], is_older: bool) -> Vec<String> {
         let (Some(stored_tree), Some(after_tree)) = (parse(stored), parse(after)) else {
             return Vec::new();
@@ -60,7 +62,7 @@ impl Keeper<'_> {
         let (mut unknown, mut absent): (Vec<_>, Vec<_>) = dropped
             .into_iter()
             .partition(|one| read.places.contains(&one.place));
-        absent.retain(|one| is_doubtful && !one.value.is_none());
+        absent.retain(|one| is_doubtful && !one.value.is_none() && !one.is_of_known_variant());
         if !absent.is_empty() && !self.are_keys(&absent, stored, &stored_tree) {
             unknown.append(&mut absent);
         }
@@ -89,6 +91,11 @@ impl Keeper<'_> {
 }
 
 impl Entry<'_, '_> {
+    fn is_of_known_variant(&self) -> bool {
+        let tag = |field: &str| self.map.get(field)?.as_str();
+        (self.location.as_struct()).is_some_and(|one| one.variant_reads(self.name, tag))
+    }
+
     fn identity(&self) -> (u64, u64) {
         (self.place, Digest::default().of(self.value))
     }
@@ -130,6 +137,7 @@ impl<'t, 'a> Hidden<'t, 'a> {
                         location: location.clone(),
                         name,
                         value,
+                        map: tree,
                     }));
                 }
             }

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use bonsaidb_collections::IteratorExt;
 
-use super::flattened::Reads;
+use super::flattened::{self, Reads};
 use super::{
     Absent, Change, DEPTH_MAX, Difference, Enum, Field, Kind, Known, Node, Primitive, Step, Struct,
     Tagging, Type,
@@ -239,7 +239,8 @@ impl Comparison {
             _ if matched.contains(&&one.name) => false,
             Reads::No => true,
             Reads::Maybe => one.absent != Absent::Error,
-            Reads::Yes => false,
+            // Another variant may lack it.
+            Reads::Yes => one.absent == Absent::Computed,
         };
         let new = reader.fields.iter().filter(is_new).collect_vec();
         for written in gone {
@@ -254,38 +255,17 @@ impl Comparison {
         for read in new {
             self.at(step(read), |this| this.add(Change::FieldAdded(read.absent)));
         }
-        let is_only = writer.flattened().len() == 1 && reader.flattened().len() == 1;
+        let is_only = writer.flattens_one() && reader.flattens_one();
         let mut unmatched = reader.flattened().iter().enumerate().collect_vec();
         for written in writer.flattened() {
-            let is_same = |(_, read): &(_, &Type)| is_same_flattened(written, read, is_only);
+            let is_same = |(_, read): &(_, &Type)| flattened::is_same(written, read, is_only);
             if let Some(found) = unmatched.iter().position(is_same) {
                 let (position, read) = unmatched.remove(found);
-                self.flattened(position, (above_writer, written), (above_reader, read));
-            }
-        }
-    }
-
-    /// Compares two flattened types, and gives each path into them its [`Step::Flattened`].
-    fn flattened(&mut self, position: usize, writer: Child<'_>, reader: Child<'_>) {
-        let (first, depth) = (self.found.len(), self.path.len());
-        self.children(writer, reader);
-        let step = |variant, name| Step::Flattened {
-            position,
-            variant,
-            name,
-        };
-        for Difference { path, .. } in &mut self.found[first..] {
-            match (&path[depth..], reader.1.required()) {
-                ([], _) => {}
-                ([Step::Variant(variant), below @ ..], Type::Enum(one)) => {
-                    let name = match (&one.tagging, below) {
-                        (Tagging::External, _) | (_, []) => Some(variant.clone()),
-                        (Tagging::Adjacent(_, content), _) => Some(content.clone()),
-                        (Tagging::Internal(_) | Tagging::Untagged, _) => None,
-                    };
-                    path[depth] = step(Some(variant.clone()), name);
+                let (first, depth) = (self.found.len(), self.path.len());
+                self.children((above_writer, written), (above_reader, read));
+                for Difference { path, .. } in &mut self.found[first..] {
+                    flattened::add_step(path, depth, position, read);
                 }
-                _ => path.insert(depth, step(None, None)),
             }
         }
     }
@@ -377,22 +357,6 @@ const fn pair(writer: Node<'_>, reader: Node<'_>) -> [*const Type; 2] {
 
 fn is_untagged(ty: &Type) -> bool {
     matches!(ty, Type::Enum(one) if one.tagging == Tagging::Untagged)
-}
-
-/// Whether two flattened types are releases of one enum or optional struct: they share a name, or each is the only one.
-fn is_same_flattened(one: &Type, other: &Type, is_only: bool) -> bool {
-    match (one.required(), other.required()) {
-        (Type::Enum(one), Type::Enum(other)) => {
-            let mut variants = one.variants.iter();
-            let shares_name = variants.any(|one| other.variant(&one.name).is_some());
-            is_only || (shares_name && one.tagging == other.tagging)
-        }
-        (Type::Struct(one), Type::Struct(other)) => {
-            let mut fields = one.fields.iter();
-            is_only || fields.any(|one| other.field(&one.name).is_some())
-        }
-        _ => false,
-    }
 }
 
 /// Whether a field of one struct has the name of a field of the other as an alias.

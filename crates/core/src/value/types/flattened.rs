@@ -1,6 +1,6 @@
-//! The names that a struct reads through the types that it flattens.
+//! The types that a struct flattens: the names that they read, their identity between releases, and the paths into them.
 
-use super::{Kind, Others, Struct, Tagging, Type};
+use super::{Kind, Name, Others, Step, Struct, Tagging, Type};
 
 /// Whether a name is read. Of several flattened types, the greatest answer holds.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,6 +19,75 @@ impl Struct {
             Others::Hidden => Reads::Maybe,
             Others::Flattened(all) => any_reads(all.iter(), name),
         }
+    }
+
+    /// Whether it surely reads a name of a stored value, as part of a flattened variant. `tag` returns the text of a stored field.
+    ///
+    /// An `Option` does not count, since it reads what does not fit as `None`.
+    pub(crate) fn variant_reads<'a>(
+        &self,
+        name: &str,
+        tag: impl Fn(&str) -> Option<&'a str>,
+    ) -> bool {
+        self.flattened().iter().any(|ty| {
+            let Type::Enum(one) = ty else { return false };
+            let stored = |field: &str| Some(&one.variant(tag(field)?)?.ty);
+            match &one.tagging {
+                Tagging::External => one.variant(name).is_some(),
+                Tagging::Internal(field) => {
+                    matches!(stored(field), Some(Type::Struct(one)) if one.field(name).is_some())
+                }
+                Tagging::Adjacent(field, content) => content == name && stored(field).is_some(),
+                Tagging::Untagged => false,
+            }
+        })
+    }
+
+    /// Whether it flattens exactly one enum or optional struct.
+    pub(super) fn flattens_one(&self) -> bool {
+        let has_names = |ty: &&Type| matches!(ty.required(), Type::Enum(_) | Type::Struct(_));
+        self.flattened().iter().filter(has_names).count() == 1
+    }
+}
+
+/// Whether two flattened types are releases of one enum or optional struct: they share a name, or each is the only one.
+pub(super) fn is_same(one: &Type, other: &Type, is_only: bool) -> bool {
+    match (one.required(), other.required()) {
+        (Type::Enum(one), Type::Enum(other)) => {
+            let mut names = (one.variants.iter()).flat_map(|one| names(&one.name, &one.aliases));
+            let shares_name = names.any(|name| other.variant(name).is_some());
+            is_only || (shares_name && one.tagging == other.tagging)
+        }
+        (Type::Struct(one), Type::Struct(other)) => {
+            let mut names = (one.fields.iter()).flat_map(|one| names(&one.name, &one.aliases));
+            is_only || names.any(|name| other.field(name).is_some())
+        }
+        _ => false,
+    }
+}
+
+fn names<'a>(name: &'a Name, aliases: &'a [Name]) -> impl Iterator<Item = &'a Name> {
+    aliases.iter().chain([name])
+}
+
+/// Gives a path its [`Step::Flattened`]. After `depth` steps it leads into `ty`, which a struct flattens at `position`.
+pub(super) fn add_step(path: &mut Vec<Step>, depth: usize, position: usize, ty: &Type) {
+    let step = |variant, name| Step::Flattened {
+        position,
+        variant,
+        name,
+    };
+    match (&path[depth..], ty.required()) {
+        ([], _) => {}
+        ([Step::Variant(variant), below @ ..], Type::Enum(one)) => {
+            let name = match (&one.tagging, below) {
+                (Tagging::External, _) | (_, []) => Some(variant.clone()),
+                (Tagging::Adjacent(_, content), _) => Some(content.clone()),
+                (Tagging::Internal(_) | Tagging::Untagged, _) => None,
+            };
+            path[depth] = step(Some(variant.clone()), name);
+        }
+        _ => path.insert(depth, step(None, None)),
     }
 }
 

@@ -6,6 +6,7 @@
 mod bounds;
 mod canonical;
 mod compare;
+mod computed;
 mod difference;
 mod document_type;
 mod flattened;
@@ -228,13 +229,6 @@ impl Type {
                 return None;
             }
         })
-    }
-
-    /// Whether a field at any depth has a computed default.
-    pub fn has_computed(&self) -> bool {
-        let is_computed = |field: &Field| field.absent == Absent::Computed;
-        matches!(self, Self::Struct(one) if one.fields.iter().any(is_computed))
-            || self.children().any(Self::has_computed)
     }
 
     /// Returns the types of the values one level below.

@@ -188,6 +188,12 @@ impl Pair<'_> {
         let erase = format!("`#[collection(removed = [\"{field}\"])]`");
         let parent = struct_at(self.reader, difference);
         let is_denied = parent.is_some_and(|(one, _)| one.others == Others::Denied);
+        let moved = match parent {
+            Some((one, _)) if one.hides_names() => {
+                ". If it has moved into a flattened type, run `migrate` in a release that only moves it"
+            }
+            _ => "",
+        };
         Some(match (&difference.change, difference.path.last()?) {
             _ if is_denied => {
                 let text = format!(
@@ -211,7 +217,7 @@ impl Pair<'_> {
                 let text = format!(
                     "the field `{field}` is gone and `{new}` are new, so stored values would be \
                      hidden. If one of them is its new name, add to that \
-                     `#[serde(alias = \"{old}\")]`. To erase the values instead, add {erase}"
+                     `#[serde(alias = \"{old}\")]`. To erase the values instead, add {erase}{moved}"
                 );
                 (Kind::FieldRenamed, Refused, text)
             }
@@ -219,7 +225,7 @@ impl Pair<'_> {
                 let text = format!(
                     "the field `{field}` is gone and `{new}` is new, so stored values would be \
                      hidden. If `{new}` is another field, add {erase}. If it is a new name, add \
-                     to it `#[serde(alias = \"{old}\")]`"
+                     to it `#[serde(alias = \"{old}\")]`{moved}"
                 );
                 (Kind::FieldRenamed, Refused, text)
             }

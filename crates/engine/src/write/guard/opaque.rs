@@ -4,7 +4,7 @@
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::keep::{Keeper, has_hidden_names};
-use bonsaidb_core::internal::value::types::{Change, Difference, DocumentType, Step, compare};
+use bonsaidb_core::internal::value::types::{Change, DocumentType, compare};
 use bonsaidb_store::Plan;
 
 use crate::documents::packed;
@@ -43,8 +43,7 @@ impl CollectionPlanner<'_> {
         let position = recorded.position(writer);
         let is_earlier =
             position.is_some() && position < recorded.position(&self.collection.document_type);
-        let differences = compare(own, &writer.contents).into_iter();
-        let mut differences = differences.filter(|one| !is_flattened_variant(one));
+        let mut differences = compare(own, &writer.contents).into_iter();
         let is_older = !recorded.is_latest(writer)
             && differences.any(|one| is_earlier || !only_adds(&one.change));
         self.check_dropped(id, writer, contents, is_older)
@@ -94,13 +93,4 @@ impl CollectionPlanner<'_> {
         }
         Err(self.refusal(id, [writer.version; 2], dropped))
     }
-}
-
-/// Whether only one type has a variant of a flattened enum. That hides no field, so the writer may still set another variant.
-fn is_flattened_variant(difference: &Difference) -> bool {
-    matches!(difference.path.last(), Some(Step::Flattened { .. }))
-        && matches!(
-            difference.change,
-            Change::VariantAdded | Change::VariantRemoved
-        )
 }
