@@ -267,12 +267,19 @@ fn the_generated_default_of_a_flattened_variant_is_stored() {
     bills! {
         Old, OldPay {}, {};
         New, NewPay { #[serde(default = "Uuid::now_v7")] token: Uuid }, {};
+        Moved, MovedPay {}, { #[serde(default = "Uuid::now_v7")] token: Uuid };
     }
     let folder = tempfile::tempdir().unwrap();
     let pay = OldPay::Card { cents: 1 };
     Old { pay }.push_into(&open::<Old>(&folder)).unwrap();
-    let db = open::<New>(&folder);
-    let read = || New::get(&1, &db).unwrap().unwrap().contents;
+    {
+        let db = open::<New>(&folder);
+        let read = || New::get(&1, &db).unwrap().unwrap().contents;
+        assert_eq!(read(), read());
+        New { pay: NewPay::Cash }.push_into(&db).unwrap();
+    }
+    let db = open::<Moved>(&folder);
+    let read = || Moved::get(&2, &db).unwrap().unwrap().contents;
     assert_eq!(read(), read());
 }
 
@@ -313,6 +320,37 @@ fn an_old_client_does_not_erase_a_variant_that_it_reads_as_none() {
 
     let server = Served::with::<New>();
     let member = from::<New>(&json!({ "kind": "Member", "since": 3 }));
+    member.push_into(&server.client::<New>()).unwrap();
+    let old = server.client::<Old>();
+    let mut person = Old::get(&1, &old).unwrap().unwrap();
+    person.contents.tel = Some(5);
+    refused("`since`", person.update(&old));
+}
+
+#[test]
+fn an_old_client_does_not_erase_a_variant_that_it_reads_as_its_fallback() {
+    macro_rules! roles {
+        ($role:ident, $since:ty) => {
+            #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Fields)]
+            #[serde(tag = "kind")]
+            enum $role {
+                Member {
+                    since: $since,
+                },
+                #[serde(untagged)]
+                Other {
+                    kind: String,
+                },
+            }
+        };
+    }
+    roles!(Narrow, u8);
+    roles!(Wide, u16);
+    beside!(Old, Narrow, (name = "people"), tel);
+    beside!(New, Wide, (name = "people"), tel);
+
+    let server = Served::with::<New>();
+    let member = from::<New>(&json!({ "kind": "Member", "since": 2000 }));
     member.push_into(&server.client::<New>()).unwrap();
     let old = server.client::<Old>();
     let mut person = Old::get(&1, &old).unwrap().unwrap();

@@ -14,7 +14,7 @@ use bonsaidb_collections::{IteratorExt, sort};
 use bonsaidb_core as core;
 use bonsaidb_core::internal::catalog::CollectionDefinition;
 use bonsaidb_core::internal::value::types::{
-    Change, Difference, DocumentType, Fingerprint, Type, compare,
+    Change, Difference, DocumentType, Fingerprint, Step, Type, compare,
 };
 use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_store::{Database, Plan, Read, Snapshot, TableId};
@@ -49,13 +49,12 @@ impl ComputedFields {
             .filter_map(|version| Some((version, definition.previous_type(version)?)));
         let mut found = Vec::new();
         for (version, reader) in previous.chain([(own.version, own.contents.clone())]) {
-            let computed = reader.computed_fields();
-            let mut paths = computed.iter().map(Difference::field).collect_vec();
+            let mut paths = reader.computed_fields().into_iter().map(path).collect_vec();
             let others = recorded.all().filter(|other| !Arc::ptr_eq(other, own));
             for other in others.filter(|other| other.version == version) {
                 let differences = compare(&other.contents, &reader).into_iter();
                 let changed = differences.filter(|one| one.change == Change::DefaultChanged);
-                paths.extend(changed.map(|one| one.field()));
+                paths.extend(changed.map(path));
             }
             sort(&mut paths);
             paths.dedup();
@@ -85,9 +84,7 @@ impl ComputedFields {
             }
             let differences = compare(&writer.contents, &fields.reader).into_iter();
             let added = differences.filter(|one| matches!(one.change, Change::FieldAdded(_)));
-            added
-                .map(|one| one.field())
-                .find(|path| fields.paths.contains(path))
+            added.map(path).find(|path| fields.paths.contains(path))
         })
     }
 
@@ -101,6 +98,16 @@ impl ComputedFields {
         let versions = self.0.iter();
         versions.flat_map(|one| one.paths.iter().map(move |path| (one.version, path)))
     }
+}
+
+/// Returns the path of a field. It names a flattened variant, since another variant may get a field of that name later.
+fn path(mut difference: Difference) -> String {
+    for step in &mut difference.path {
+        if let Step::Flattened { variant, name, .. } = step {
+            name.clone_from(variant);
+        }
+    }
+    difference.field()
 }
 
 fn row_key(collection: &CollectionName) -> Vec<u8> {

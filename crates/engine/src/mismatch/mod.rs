@@ -148,7 +148,11 @@ impl Mismatch {
                     .filter_map(|one| self.locations.find(&one.path)),
             );
         }
-        for difference in caller.contents.computed_fields() {
+        // In a flattened type, a constant uuid or time counts as computed too. That must not refuse every earlier version.
+        let is_flattened = |step: &Step| matches!(step, Step::Flattened { .. });
+        let mut computed = caller.contents.computed_fields();
+        computed.retain(|one| own.version == caller.version || !one.path.iter().any(is_flattened));
+        for difference in computed {
             if let Some((location, field)) = self.find_field(&difference.path)
                 && !filled.contains(&field)
             {

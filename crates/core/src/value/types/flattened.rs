@@ -23,7 +23,7 @@ impl Struct {
 
     /// Whether it surely reads a name of a stored value, as part of a flattened variant. `tag` returns the text of a stored field.
     ///
-    /// An `Option` does not count, since it reads what does not fit as `None`.
+    /// An `Option` does not count, since it reads what does not fit as `None`. Nor does an enum with a fallback.
     pub(crate) fn variant_reads<'a>(
         &self,
         name: &str,
@@ -33,6 +33,7 @@ impl Struct {
             let Type::Enum(one) = ty else { return false };
             let stored = |field: &str| Some(&one.variant(tag(field)?)?.ty);
             match &one.tagging {
+                _ if one.has_other => false,
                 Tagging::External => one.variant(name).is_some(),
                 Tagging::Internal(field) => {
                     matches!(stored(field), Some(Type::Struct(one)) if one.field(name).is_some())
