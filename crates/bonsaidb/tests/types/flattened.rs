@@ -357,3 +357,81 @@ fn an_old_client_does_not_erase_a_variant_that_it_reads_as_its_fallback() {
     person.contents.tel = Some(5);
     refused("`since`", person.update(&old));
 }
+
+#[test]
+fn a_value_with_a_name_twice_is_not_stored() {
+    type Extra = BTreeMap<String, Value>;
+    bills! {
+        Old, OldPay {}, { #[serde(flatten)] extra: Extra };
+        New, NewPay {}, {
+            #[serde(flatten)] extra: Extra,
+            #[serde(default = "Uuid::now_v7")] token: Uuid
+        };
+    }
+    let folder = tempfile::tempdir().unwrap();
+    {
+        let db = open::<Old>(&folder);
+        let (pay, extra) = (OldPay::Cash, Extra::new());
+        Old { pay, extra }.push_into(&db).unwrap();
+        // Serde reads the tag into the map too.
+        let mut bill = Old::get(&1, &db).unwrap().unwrap();
+        let refusal = bill.update(&db).unwrap_err().to_string();
+        assert!(refusal.contains("`kind` twice"), "{refusal}");
+        assert_eq!(Old::migrate(&db).run().unwrap().errors.len(), 1);
+    }
+    drop(New::get(&1, &open::<New>(&folder)));
+    Old::get(&1, &open::<Old>(&folder)).unwrap().unwrap();
+}
+
+#[test]
+fn a_name_twice_is_stored_if_the_type_reads_it() {
+    beside!(Cached, BTreeMap<String, Value>, (name = "people"), #[serde(skip_deserializing)] age);
+    let folder = tempfile::tempdir().unwrap();
+    let db = open::<Cached>(&folder);
+    from::<Cached>(&json!({})).push_into(&db).unwrap();
+    let mut person = Cached::get(&1, &db).unwrap().unwrap();
+    assert!(person.contents.rest.contains_key("age"));
+    person.update(&db).unwrap();
+}
+
+#[test]
+fn a_rollback_does_not_store_both_names_through_a_flattened_map() {
+    macro_rules! orders {
+        ($order:ident, $ship:ident, $($field:tt)*) => {
+            #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Fields)]
+            struct $ship { city: String, $($field)*: Option<u8> }
+
+            #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
+            #[collection(name = "orders")]
+            struct $order {
+                visits: u32,
+                #[serde(flatten)]
+                ship: Option<$ship>,
+                #[serde(flatten)]
+                extra: BTreeMap<String, Value>,
+            }
+        };
+    }
+    orders!(Old, OldShip, hint);
+    orders!(
+        New,
+        NewShip,
+        #[serde(alias = "hint")]
+        tip
+    );
+
+    let folder = tempfile::tempdir().unwrap();
+    drop(open::<Old>(&folder));
+    let order = from::<New>(&json!({ "visits": 0, "city": "Bern", "tip": 7 }));
+    order.clone().push_into(&open::<New>(&folder)).unwrap();
+    {
+        let db = open::<Old>(&folder);
+        refused(
+            "`tip`",
+            Old::update_fields(&1, &db, |one| one.visits.increment(1)),
+        );
+        drop(Old::migrate(&db).run());
+    }
+    let read = New::get(&1, &open::<New>(&folder)).unwrap().unwrap();
+    assert_eq!(read.contents, order);
+}

@@ -157,8 +157,14 @@ impl Mismatch {
         };
         location.flattened.iter().copied().find(|part| {
             let Location { form, names, .. } = &self.locations.0[*part];
-            names.contains_key(&**name)
-                || matches!(form, Form::Enum(Tagging::Internal(tag) | Tagging::Adjacent(tag, _), _) if tag == name)
+            match form {
+                Form::Enum(Tagging::Internal(tag) | Tagging::Adjacent(tag, _), _)
+                    if tag == name =>
+                {
+                    true
+                }
+                _ => names.contains_key(&**name),
+            }
         })
     }
 

@@ -22,6 +22,7 @@ use bonsaidb_store::{Plan, Read, Snapshot};
 use super::Writer;
 use super::charges::{Charges, Payer};
 use super::constraints::{Constraints, Deferred};
+use super::repeated_names::check_repeated_names;
 use crate::changeset::Changeset;
 use crate::context::Context;
 use crate::documents::IdAssigner;
@@ -458,6 +459,9 @@ impl<'a> CollectionPlanner<'a> {
         contents: &[u8],
         stored: Option<&[u8]>,
     ) -> Result<OperationResult> {
+        if self.collection.has_hidden_names && !self.is_restore {
+            check_repeated_names(self.context, self.collection, contents)?;
+        }
         self.hold_type(plan)?;
         let filled = match &self.collection.fill {
             Some(fill) if self.is_command => self.fill_foreign(plan, fill, contents)?,

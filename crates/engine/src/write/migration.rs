@@ -22,6 +22,7 @@ use bonsaidb_store::{Plan, Read, Snapshot};
 
 use super::Writer;
 use super::collection::CollectionPlanner;
+use super::repeated_names::check_repeated_names;
 use super::transaction::TransactionPlanner;
 use crate::context::Context;
 use crate::documents::{Collection, Documents, Fill, List, RecordedTypes, Release, packed};
@@ -101,6 +102,7 @@ impl<'a> Rewriter<'a> {
             let text = "a database converts versions only with `#[derive(Collection)]`";
             return Err(core::Error::unsupported(text).into());
         }
+        check_repeated_names(self.context, self.collection, &kept.contents)?;
         for field in kept.unknown {
             if unknown.len() < UNKNOWN_MAX {
                 unknown.insert(field.path);

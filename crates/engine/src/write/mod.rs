@@ -30,6 +30,7 @@ mod modify;
 mod pending;
 mod recreated;
 mod referrers;
+mod repeated_names;
 #[cfg(feature = "replication")]
 mod restore_fence;
 mod restored;

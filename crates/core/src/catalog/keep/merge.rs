@@ -389,7 +389,7 @@ impl<'a> Merge<'_, 'a> {
         let is_written = |name: &str| known.iter().any(|(key, _)| key.as_str() == Some(name));
         let is_kept = |name: &str| kept.iter().any(|(_, (key, _))| key.as_str() == Some(name));
         for (own, new) in self.inputs.renames() {
-            let is_missed = structure.field(own).is_some() && structure.field(new).is_none();
+            let is_missed = structure.lists(own) && !structure.lists(new);
             if is_missed
                 && (is_kept(new) && self.style.is_whole
                     || is_written(own) && (is_kept(new) || is_written(new)))

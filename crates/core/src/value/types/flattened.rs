@@ -21,6 +21,11 @@ impl Struct {
         }
     }
 
+    /// Whether a name is that of a field, or is described in a type that it flattens.
+    pub(crate) fn lists(&self, name: &str) -> bool {
+        self.field(name).is_some() || self.flattens(name) == Reads::Yes
+    }
+
     /// Whether it surely reads a name of a stored value, as part of a flattened variant. `tag` returns the text of a stored field.
     ///
     /// An `Option` does not count, since it reads what does not fit as `None`. Nor does an enum with a fallback.

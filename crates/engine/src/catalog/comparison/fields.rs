@@ -190,7 +190,8 @@ impl Pair<'_> {
         let is_denied = parent.is_some_and(|(one, _)| one.others == Others::Denied);
         let moved = match parent {
             Some((one, _)) if one.hides_names() => {
-                ". If it has moved into a flattened type, run `migrate` in a release that only moves it"
+                ". If it has moved into a flattened type, run `migrate` in a release that only \
+                 moves it"
             }
             _ => "",
         };
