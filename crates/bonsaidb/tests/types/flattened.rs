@@ -379,7 +379,10 @@ fn a_value_with_a_name_twice_is_not_stored() {
         assert!(refusal.contains("`kind` twice"), "{refusal}");
         assert_eq!(Old::migrate(&db).run().unwrap().errors.len(), 1);
     }
-    drop(New::get(&1, &open::<New>(&folder)));
+    let opened = Database::open::<New>(StorageConfiguration::new(&folder));
+    let read = opened.and_then(|db| Ok(New::get(&1, &db)?));
+    let refusal = read.unwrap_err().to_string();
+    assert!(refusal.contains("`kind` twice"), "{refusal}");
     Old::get(&1, &open::<Old>(&folder)).unwrap().unwrap();
 }
 

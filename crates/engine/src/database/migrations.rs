@@ -17,7 +17,7 @@ use crate::Result;
 use crate::documents::{Collection, Fill};
 use crate::progress::IndexingProgress;
 use crate::sync::lock;
-use crate::write::MigrationKind;
+use crate::write::{MigrationKind, is_refused_rewrite};
 
 /// The name under which a fill reports its progress, in place of a view's.
 const PROGRESS_NAME: &str = "_fill";
@@ -136,8 +136,7 @@ impl Engine {
             documents += batch.converted + batch.current + batch.errors.len() as u64;
             // Such a document is readable, and would show another value at each read.
             let mut errors = batch.errors.iter().map(|(_, error)| error);
-            if let Some(error) = errors.find(|error| matches!(error, core::Error::NewerDocument(_)))
-            {
+            if let Some(error) = errors.find(|error| is_refused_rewrite(error)) {
                 return Err(error.clone().into());
             }
             if let Some((_, error)) = batch.errors.first() {

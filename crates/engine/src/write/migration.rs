@@ -46,6 +46,14 @@ pub(crate) enum MigrationKind {
     IdFill,
 }
 
+/// Whether a rewrite has failed although its document is readable.
+pub(crate) const fn is_refused_rewrite(error: &core::Error) -> bool {
+    matches!(
+        error,
+        core::Error::NewerDocument(_) | core::Error::InvalidDocument { .. }
+    )
+}
+
 /// The conversion of stored contents into those that the program's type writes.
 pub(super) struct Rewriter<'a> {
     context: &'a Context,
@@ -169,7 +177,7 @@ impl CollectionPlanner<'_> {
             return Ok(None);
         }
         let filled = match rewriter.rewrite(contents, &mut BTreeSet::new()) {
-            Err(error @ Error::Core(core::Error::NewerDocument(_))) => return Err(error),
+            Err(Error::Core(error)) if is_refused_rewrite(&error) => return Err(error.into()),
             // A document that does not decode shows no value, but may to a later type.
             Err(_) => return Fill::record_unreadable(plan, self.collection).map(|()| None),
             Ok(filled) => filled,

@@ -58,7 +58,7 @@ use constraints::Constraints;
 pub(crate) use eviction::EVICTION_BATCH;
 use governed::RuleIndexes;
 use hook::Hook;
-pub(crate) use migration::MigrationKind;
+pub(crate) use migration::{MigrationKind, is_refused_rewrite};
 pub use pending::PendingWrite;
 #[cfg(feature = "replication")]
 pub use restore_fence::Fence;

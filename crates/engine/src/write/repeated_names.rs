@@ -20,11 +20,11 @@ pub(super) fn check_repeated_names(
     };
     let check = || (context.schematic).check_document(&collection.name, None, contents);
     user_code::call("deserialization", check).map_err(|_| {
-        let text = format!(
-            "the document has the field `{name:.100}` twice, and could not be read again: take \
-             that key out of its flattened map. Beside a map, a flattened enum needs both `tag` \
-             and `content`"
+        let reason = format!(
+            "it has the field `{name:.100}` twice, and could not be read again. Take that key out \
+             of its flattened map. Beside a map, a flattened enum needs both `tag` and `content`"
         );
-        core::Error::serialization(text).into()
+        let collection = collection.name.clone();
+        core::Error::InvalidDocument { collection, reason }.into()
     })
 }
