@@ -283,15 +283,16 @@ fn the_generated_default_of_a_flattened_variant_is_stored() {
     assert_eq!(read(), read());
 }
 
+fn storage<S: Schema>(folder: &TempDir) -> Storage {
+    let configuration = StorageConfiguration::new(folder).with_schema::<S>();
+    Storage::open(configuration.unwrap()).unwrap()
+}
+
 #[test]
 fn a_restore_refuses_a_rename_in_a_flattened_variant() {
     bills! {
         Old, OldPay { bank: Option<u8> }, {};
         New, NewPay { issuer: Option<u8> }, {};
-    }
-    fn storage<S: Schema>(folder: &TempDir) -> Storage {
-        let configuration = StorageConfiguration::new(folder).with_schema::<S>();
-        Storage::open(configuration.unwrap()).unwrap()
     }
     let [old, backup, new] = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let (old, backup) = (storage::<Old>(&old), backup.path().to_owned());
@@ -382,8 +383,102 @@ fn a_value_with_a_name_twice_is_not_stored() {
     let opened = Database::open::<New>(StorageConfiguration::new(&folder));
     let read = opened.and_then(|db| Ok(New::get(&1, &db)?));
     let refusal = read.unwrap_err().to_string();
-    assert!(refusal.contains("`kind` twice"), "{refusal}");
+    for part in ["new defaults", "document 1", "`kind` twice"] {
+        assert!(refusal.contains(part), "{refusal}");
+    }
     Old::get(&1, &open::<Old>(&folder)).unwrap().unwrap();
+}
+
+#[test]
+fn a_restore_keeps_a_document_that_cannot_be_rewritten_unless_it_lacks_a_default() {
+    type Extra = BTreeMap<String, Value>;
+    bills! {
+        Old, OldPay {}, { #[serde(flatten)] extra: Extra };
+        New, NewPay {}, {
+            #[serde(flatten)] extra: Extra,
+            #[serde(default = "Uuid::now_v7")] token: Uuid
+        };
+    }
+    fn restored<C>(contents: C) -> Result<Option<Uuid>, String>
+    where
+        C: Schema + SerializedCollection<Contents = C> + 'static,
+    {
+        let [source, backup, target] = [(); 3].map(|()| tempfile::tempdir().unwrap());
+        let (source, target) = (storage::<C>(&source), storage::<New>(&target));
+        let db = source.create_database::<C>("work", false).unwrap();
+        assert!(contents.push_into(&db).is_ok());
+        source.backup(backup.path()).unwrap();
+        (target.restore(backup.path())).map_err(|error| error.to_string())?;
+        let bill = New::get(&1, &target.database::<New>("work").unwrap());
+        Ok(bill.unwrap().map(|bill| bill.contents.token))
+    }
+    let token = Uuid::now_v7();
+    let cash = json!({ "kind": "Cash", "token": token });
+    let extra = Extra::new();
+    assert_eq!(
+        restored(New {
+            extra,
+            ..from(&cash)
+        }),
+        Ok(Some(token))
+    );
+    let (pay, extra) = (OldPay::Cash, Extra::new());
+    let refusal = restored(Old { pay, extra }).unwrap_err();
+    assert!(refusal.contains("`kind` twice"), "{refusal}");
+}
+
+#[test]
+fn a_name_twice_does_not_turn_a_flattened_option_into_none() {
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
+    #[collection(name = "people")]
+    struct Person {
+        #[serde(flatten)]
+        role: Option<Role>,
+        #[serde(flatten)]
+        extra: BTreeMap<String, Value>,
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let db = open::<Person>(&folder);
+    let (role, extra) = (Some(Role::Guest { host: Some(1) }), BTreeMap::new());
+    let pushed = Person { role, extra }.push_into(&db).unwrap();
+    let mut person = Person::get(&1, &db).unwrap().unwrap();
+    let refusal = person.update(&db).unwrap_err().to_string();
+    assert!(refusal.contains("`host` twice"), "{refusal}");
+    assert_eq!(Person::migrate(&db).run().unwrap().errors.len(), 1);
+    let read = Person::get(&1, &db).unwrap().unwrap();
+    assert_eq!(read.contents.role, pushed.contents.role);
+}
+
+#[test]
+fn a_key_that_another_field_reads_does_not_make_a_document_unreadable() {
+    #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+    struct Contact {
+        #[serde(alias = "tel")]
+        phone: Option<u32>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        age: Option<u32>,
+        #[serde(flatten)]
+        extra: BTreeMap<String, String>,
+    }
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "people")]
+    struct Person {
+        contact: Contact,
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let db = open::<Person>(&folder);
+    let push = |key: &str| {
+        let mut contact = Contact::default();
+        contact.extra.insert(key.to_owned(), "old".to_owned());
+        let pushed = Person { contact }.push_into(&db);
+        pushed.map_err(|failed| failed.error.to_string())
+    };
+    push("town").unwrap();
+    for (key, cause) in [("tel", "duplicate field `phone`"), ("age", "expected u32")] {
+        let refusal = push(key).unwrap_err();
+        assert!(refusal.contains(cause), "{refusal}");
+    }
+    assert_eq!(Person::all(&db).query().unwrap().len(), 1);
 }
 
 #[test]

@@ -464,6 +464,9 @@ impl Error {
     pub fn context(mut self, subject: impl FnOnce() -> String) -> Self {
         if let Self::Other { error: message, .. }
         | Self::UserCode(message)
+        | Self::InvalidDocument {
+            reason: message, ..
+        }
         | Self::Panicked {
             function: message, ..
         } = &mut self

@@ -22,7 +22,7 @@ use bonsaidb_store::{Plan, Read, Snapshot};
 use super::Writer;
 use super::charges::{Charges, Payer};
 use super::constraints::{Constraints, Deferred};
-use super::repeated_names::check_repeated_names;
+use super::read_back::check_read_back;
 use crate::changeset::Changeset;
 use crate::context::Context;
 use crate::documents::IdAssigner;
@@ -460,7 +460,7 @@ impl<'a> CollectionPlanner<'a> {
         stored: Option<&[u8]>,
     ) -> Result<OperationResult> {
         if self.collection.has_hidden_names && !self.is_restore {
-            check_repeated_names(self.context, self.collection, contents)?;
+            check_read_back(self.context, self.collection, contents)?;
         }
         self.hold_type(plan)?;
         let filled = match &self.collection.fill {

@@ -22,7 +22,7 @@ use bonsaidb_store::{Plan, Read, Snapshot};
 
 use super::Writer;
 use super::collection::CollectionPlanner;
-use super::repeated_names::check_repeated_names;
+use super::read_back::check_read_back;
 use super::transaction::TransactionPlanner;
 use crate::context::Context;
 use crate::documents::{Collection, Documents, Fill, List, RecordedTypes, Release, packed};
@@ -110,7 +110,7 @@ impl<'a> Rewriter<'a> {
             let text = "a database converts versions only with `#[derive(Collection)]`";
             return Err(core::Error::unsupported(text).into());
         }
-        check_repeated_names(self.context, self.collection, &kept.contents)?;
+        check_read_back(self.context, self.collection, &kept.contents)?;
         for field in kept.unknown {
             if unknown.len() < UNKNOWN_MAX {
                 unknown.insert(field.path);
@@ -140,8 +140,13 @@ impl<'a> Rewriter<'a> {
 
     /// Names the document in an error.
     fn blame(&self, id: &DocumentId, error: Error) -> (DocumentId, core::Error) {
-        let subject = || display::unreadable(&self.collection.name, id);
-        let mut error = core::Error::from(error).context(subject);
+        let (name, error) = (&self.collection.name, core::Error::from(error));
+        let subject = if is_refused_rewrite(&error) {
+            display::Document(name, id).to_string()
+        } else {
+            display::unreadable(name, id)
+        };
+        let mut error = error.context(|| subject);
         if let core::Error::NewerDocument(newer) = &mut error {
             newer.id = Some(id.clone());
         }
@@ -170,13 +175,13 @@ impl CollectionPlanner<'_> {
         }
         let rewriter = Rewriter::new(self.context, self.collection, plan)?;
         // The types of a backup are held by now. Its earlier versions stay, unless they need a fill.
-        if self.is_restore
-            && version != own.version
-            && fill.fields.lacked_by_held(&rewriter.recorded).is_none()
-        {
+        let is_complete =
+            || self.is_restore && fill.fields.lacked_by_held(&rewriter.recorded).is_none();
+        if version != own.version && is_complete() {
             return Ok(None);
         }
         let filled = match rewriter.rewrite(contents, &mut BTreeSet::new()) {
+            Err(Error::Core(core::Error::InvalidDocument { .. })) if is_complete() => None,
             Err(Error::Core(error)) if is_refused_rewrite(&error) => return Err(error.into()),
             // A document that does not decode shows no value, but may to a later type.
             Err(_) => return Fill::record_unreadable(plan, self.collection).map(|()| None),

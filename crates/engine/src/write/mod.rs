@@ -28,9 +28,9 @@ mod integrity;
 mod migration;
 mod modify;
 mod pending;
+mod read_back;
 mod recreated;
 mod referrers;
-mod repeated_names;
 #[cfg(feature = "replication")]
 mod restore_fence;
 mod restored;

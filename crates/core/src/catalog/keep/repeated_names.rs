@@ -1,16 +1,20 @@
-//! The search for a name that a struct has twice. Serde writes that if a flattened map has the name of another field as a key.
+//! The search for names that a struct has twice. Serde writes that if a flattened map has the name of another field as a key.
 
 use bonsaidb_collections::{IteratorExt, sort};
 use bonsaidb_pot::Tree;
 
 use super::parse;
 
-/// Returns a text that some map or struct of the contents has as two keys.
-pub fn repeated_name(contents: &[u8]) -> Option<&str> {
-    find(&parse(contents)?)
+/// Returns each key of a map or struct of the contents that repeats another of its keys.
+pub fn repeated_names(contents: &[u8]) -> Vec<&str> {
+    let mut found = Vec::new();
+    if let Some(tree) = parse(contents) {
+        find(&tree, &mut found);
+    }
+    found
 }
 
-fn find<'a>(tree: &Tree<'a>) -> Option<&'a str> {
+fn find<'a>(tree: &Tree<'a>, found: &mut Vec<&'a str>) {
     match tree {
         Tree::Map(entries) => {
             let mut names = entries
@@ -18,12 +22,14 @@ fn find<'a>(tree: &Tree<'a>) -> Option<&'a str> {
                 .filter_map(|(key, _)| key.as_str())
                 .collect_vec();
             sort(&mut names);
-            let repeated = names.windows(2).find(|pair| pair[0] == pair[1]);
-            (repeated.map(|pair| pair[0]))
-                .or_else(|| entries.iter().find_map(|(_, value)| find(value)))
+            let repeated = names.windows(2).filter(|pair| pair[0] == pair[1]);
+            found.extend(repeated.map(|pair| pair[0]));
+            for (_, value) in entries {
+                find(value, found);
+            }
         }
-        Tree::List(elements) => elements.iter().find_map(find),
-        Tree::Variant(_, content) => find(content),
-        Tree::Scalar(_) | Tree::Text(_) | Tree::Name(_) => None,
+        Tree::List(elements) => elements.iter().for_each(|one| find(one, found)),
+        Tree::Variant(_, content) => find(content, found),
+        Tree::Scalar(_) | Tree::Text(_) | Tree::Name(_) => {}
     }
 }
