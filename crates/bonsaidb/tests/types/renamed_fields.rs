@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bonsaidb::core::connection::{Connection, StorageConnection};
 use bonsaidb::core::find::{Findable, UpdateFields};
-use bonsaidb::core::schema::{Collection, Ref, SerializedCollection};
+use bonsaidb::core::schema::{Collection, Ref, Schema, SerializedCollection};
 use bonsaidb::core::search::Searchable;
 use bonsaidb::core::transaction::Transact;
 use serde::{Deserialize, Serialize};
@@ -242,4 +242,60 @@ fn a_rename_is_refused_after_its_alias_has_gone_unless_the_field_was_removed() {
     Room { room: Some(5) }.insert_into(&1, &new).unwrap();
     assert_eq!(Tel::get(&1, &old).unwrap().unwrap().contents.tel, None);
     Tel { tel: Some(6) }.push_into(&old).unwrap();
+}
+
+/// Regression: the last release opened again, and read the values that the first had written meanwhile as absent.
+#[test]
+fn a_rollback_writes_no_name_whose_alias_has_gone() {
+    macro_rules! release {
+        ($name:ident, $($field:tt)*) => {
+            #[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
+            #[collection(name = "contacts")]
+            struct $name {
+                $($field)*: Option<u32>,
+            }
+        };
+    }
+    release!(Tel, tel);
+    release!(
+        Aliased,
+        #[serde(alias = "tel")]
+        phone
+    );
+    release!(Phone, phone);
+    release!(
+        Mobile,
+        #[serde(alias = "phone")]
+        mobile
+    );
+    release!(
+        Both,
+        #[serde(alias = "phone", alias = "tel")]
+        mobile
+    );
+    release!(
+        Reverted,
+        #[serde(alias = "phone")]
+        tel
+    );
+    release!(
+        Removed,
+        #[serde(skip)]
+        _phone
+    );
+
+    fn rolled_back_from<Last: Schema>() -> Result<(), bonsaidb::core::Error> {
+        let folder = tempfile::tempdir().unwrap();
+        Tel { tel: Some(5) }.push_into(&open::<Tel>(&folder))?;
+        Aliased::migrate(&open::<Aliased>(&folder)).run()?;
+        drop(open::<Last>(&folder));
+        Tel { tel: Some(6) }.push_into(&open::<Tel>(&folder))?;
+        Ok(())
+    }
+    refused("alias = \"tel\"", rolled_back_from::<Phone>());
+    refused("alias = \"tel\"", rolled_back_from::<Mobile>());
+    rolled_back_from::<Aliased>().unwrap();
+    rolled_back_from::<Both>().unwrap();
+    rolled_back_from::<Reverted>().unwrap();
+    rolled_back_from::<Removed>().unwrap();
 }

@@ -169,7 +169,8 @@ impl Collection {
             fields,
             document_type: Arc::clone(definition.document_type()),
             types: TypeMarks::new(
-                TypeRows::new(table(META_TABLE, Scope::Replicated), name),
+                table(META_TABLE, Scope::Replicated),
+                name,
                 definition.document_type(),
             ),
             version: definition.version,

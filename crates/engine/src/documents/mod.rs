@@ -2,6 +2,7 @@
 
 pub mod change_log;
 mod collection;
+mod dropped_alias;
 pub(crate) mod expiry_default;
 mod expiry_index;
 mod field_names;

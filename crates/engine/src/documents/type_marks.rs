@@ -11,10 +11,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, RwLock};
 
 use bonsaidb_core::internal::value::types::DocumentType;
-use bonsaidb_store::{Database, Plan, Read};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_store::{Database, Plan, Read, TableId};
 
 use super::recorded_types::Mark;
-use super::{RecordedTypes, TypeRows};
+use super::{RecordedTypes, TypeRows, dropped_alias};
 use crate::Result;
 use crate::sync::{read, write};
 
@@ -24,6 +25,7 @@ pub struct Release(pub u64);
 
 /// The marks of one collection.
 pub struct TypeMarks {
+    collection: CollectionName,
     rows: TypeRows,
     own: Arc<DocumentType>,
     /// Set by the engine. Without it, each call reads the row.
@@ -37,9 +39,10 @@ pub struct TypeMarks {
 }
 
 impl TypeMarks {
-    pub(super) fn new(rows: TypeRows, own: &Arc<DocumentType>) -> Self {
+    pub(super) fn new(meta: TableId, collection: &CollectionName, own: &Arc<DocumentType>) -> Self {
         Self {
-            rows,
+            collection: collection.clone(),
+            rows: TypeRows::new(meta, collection),
             own: Arc::clone(own),
             store: None,
             with_own: OnceLock::new(),
@@ -121,6 +124,7 @@ impl TypeMarks {
             _ => OPAQUE.get_or_init(|| Arc::new(DocumentType::opaque(0))),
         };
         if types.mark(writer) != Some(Mark::Held) {
+            dropped_alias::check(&self.collection, &types, writer)?;
             self.has_changed.fetch_or(!is_own, Ordering::AcqRel);
             self.rows.update(plan, &mut |types| types.hold(writer))?;
         } else if let Some(store) = self.unshared_store().filter(|_| is_own) {
@@ -200,7 +204,7 @@ impl fmt::Debug for TypeMarks {
 #[cfg(test)]
 mod tests {
     use bonsaidb_core::internal::value::types::Type;
-    use bonsaidb_core::schema::{CollectionName, Qualified};
+    use bonsaidb_core::schema::Qualified;
     use bonsaidb_store::{Options, Store};
     use bonsaidb_testkit::disk::FaultyFolder;
 
@@ -216,12 +220,15 @@ mod tests {
         let store = Store::open(Arc::new(FaultyFolder::new(0)), Options::default());
         let store = store.unwrap().database("db").unwrap();
         let meta = store.table(META_TABLE).unwrap();
-        let rows = TypeRows::new(meta, &CollectionName::private("notes"));
+        let mut marks = TypeMarks::new(meta, &CollectionName::private("notes"), &version(3));
         let first = RecordedTypes::holding(version(1));
         store
-            .transact(|plan| rows.update(plan, &mut |types| types.clone_from(&first)))
+            .transact(|plan| {
+                marks
+                    .rows
+                    .update(plan, &mut |types| types.clone_from(&first))
+            })
             .unwrap();
-        let mut marks = TypeMarks::new(rows, &version(3));
         marks.store = Some(store.clone());
         (store, marks)
     }
