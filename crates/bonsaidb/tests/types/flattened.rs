@@ -450,6 +450,51 @@ fn a_name_twice_does_not_turn_a_flattened_option_into_none() {
 }
 
 #[test]
+fn a_name_twice_is_found_in_each_element_of_an_undescribed_type() {
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    struct Member {
+        #[serde(flatten)]
+        role: Option<Role>,
+        #[serde(flatten)]
+        extra: BTreeMap<String, Value>,
+    }
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "teams")]
+    struct Team {
+        members: Vec<Member>,
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let db = open::<Team>(&folder);
+    let (role, extra) = (Some(Role::Guest { host: Some(1) }), BTreeMap::new());
+    let guest = Member { role, extra };
+    let members = vec![guest.clone()];
+    Team { members }.push_into(&db).unwrap();
+    let mut team = Team::get(&1, &db).unwrap().unwrap();
+    // A round trip repeats as many names in the second as it loses in the first.
+    team.contents.members.push(guest);
+    let refusal = team.update(&db).unwrap_err().to_string();
+    assert!(refusal.contains("`host` twice"), "{refusal}");
+}
+
+#[test]
+fn a_second_struct_and_raw_bytes_may_be_meant_for_the_next_release() {
+    beside!(Old, Role, (name = "people"), age);
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "people")]
+    struct Next {
+        age: String,
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let db = open::<Old>(&folder);
+    let next = |age: &str| Next { age: age.into() };
+    let bytes = <Next as SerializedCollection>::serialize(&next("older")).unwrap();
+    next("old").push_into(&db).unwrap();
+    let mut raw = db.collection::<Old>().get(&1).unwrap().unwrap();
+    raw.contents = bytes.into();
+    db.collection::<Old>().overwrite(&mut raw).unwrap();
+}
+
+#[test]
 fn a_key_that_another_field_reads_does_not_make_a_document_unreadable() {
     #[derive(Clone, Debug, Default, Serialize, Deserialize)]
     struct Contact {

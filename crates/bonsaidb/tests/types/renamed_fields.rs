@@ -298,4 +298,67 @@ fn a_rollback_writes_no_name_whose_alias_has_gone() {
     rolled_back_from::<Both>().unwrap();
     rolled_back_from::<Reverted>().unwrap();
     rolled_back_from::<Removed>().unwrap();
+
+    // A release that undoes the rename ends with the first type.
+    let folder = tempfile::tempdir().unwrap();
+    Tel { tel: Some(5) }
+        .push_into(&open::<Tel>(&folder))
+        .unwrap();
+    Aliased::migrate(&open::<Aliased>(&folder)).run().unwrap();
+    drop(open::<Phone>(&folder));
+    Reverted::migrate(&open::<Reverted>(&folder)).run().unwrap();
+    Tel { tel: Some(6) }
+        .push_into(&open::<Tel>(&folder))
+        .unwrap();
+}
+
+#[test]
+fn a_dropped_alias_is_not_confused_with_a_namesake_in_another_struct() {
+    macro_rules! release {
+        ($name:ident { $($field:tt)* }, $office:ident { $($inside:tt)* }, $removed:tt) => {
+            #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+            struct $office { $($inside)* }
+
+            #[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
+            #[collection(name = "contacts", removed = $removed)]
+            struct $name { office: $office, $($field)* }
+        };
+    }
+    type Number = Option<u32>;
+    release!(
+        First { tel: Number },
+        A {
+            tel: Number,
+            phone: Number
+        },
+        ["fax"]
+    );
+    release!(
+        Second {
+            #[serde(alias = "tel")]
+            phone: Number
+        },
+        B { phone: Number },
+        ["office.tel"]
+    );
+    release!(
+        Keeping {
+            #[serde(alias = "tel")]
+            phone: Number
+        },
+        C { phone: Number },
+        ["fax"]
+    );
+    release!(Dropping { phone: Number }, D { open: Option<bool> }, ["office.phone"]);
+
+    fn rolled_back_from<Last: Schema>() -> Result<(), bonsaidb::core::Error> {
+        let folder = tempfile::tempdir().unwrap();
+        First::default().push_into(&open::<First>(&folder))?;
+        Second::migrate(&open::<Second>(&folder)).run()?;
+        drop(open::<Last>(&folder));
+        First::default().push_into(&open::<First>(&folder))?;
+        Ok(())
+    }
+    rolled_back_from::<Keeping>().unwrap();
+    refused("alias = \"tel\"", rolled_back_from::<Dropping>());
 }

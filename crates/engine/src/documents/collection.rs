@@ -121,8 +121,6 @@ pub struct Collection {
     pub(crate) may_reorder: bool,
     /// Whether the type has opaque parts, in which another type with the same description may have more fields.
     pub(crate) has_hidden_names: bool,
-    /// Whether some of those are flattened, so that it may write a name twice.
-    pub(crate) has_flattened: bool,
     /// Whether a document that lacks its field with `#[expires]` has expired.
     pub(crate) has_expired_default: bool,
     /// Whether new ids are independent of earlier ones, and so need no reservation or high-water mark.
@@ -199,7 +197,6 @@ impl Collection {
                 && keep::may_reorder(&definition.document_type().contents),
             has_hidden_names: definition.has_names()
                 && keep::has_hidden_names(&definition.document_type().contents),
-            has_flattened: keep::has_flattened(&definition.document_type().contents),
             has_expired_default: (definition.expiry.as_ref())
                 .is_some_and(super::expiry_default::has_expired),
             generates_ids: definition.generates_ids,

@@ -1,5 +1,5 @@
-//! The check of a released type that writes again. A later release may have dropped the alias of one of its fields, and would miss the
-//! new values. Opening cannot refuse that one, since it has been accepted.
+//! The check of a released type that writes again. The latest release may have dropped the alias of one of its fields, and would miss
+//! the new values. Opening cannot refuse that one, since it has been accepted.
 
 use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
@@ -11,21 +11,21 @@ use bonsaidb_core::schema::CollectionName;
 use super::RecordedTypes;
 use crate::Result;
 
-/// Fails if a later type still has a field of `writer`, and no longer reads the name that `writer` gives it.
+/// Fails if the latest type still has a field of `writer`, and no longer reads the name that `writer` gives it.
 pub(super) fn check(
     collection: &CollectionName,
     types: &RecordedTypes,
     writer: &DocumentType,
 ) -> Result<()> {
     let later = types.later_than(writer).collect_vec();
-    let mut pairs = later.windows(2);
-    let Some((field, old)) = pairs.find_map(|pair| find(&writer.contents, pair[0], pair[1])) else {
+    let Some((field, old)) = find(&writer.contents, &later) else {
         return Ok(());
     };
     let reason = format!(
-        "a later release has renamed a field of `{collection}` to `{field}` and dropped its alias, \
-         so it would miss what this program writes: use a release that has \
-         `#[serde(alias = \"{old}\")]`"
+        "a later release has renamed the field `{old}` of `{collection}` to `{field}` and dropped \
+         its alias, so it would miss what this program writes: use a release that has \
+         `#[serde(alias = \"{old}\")]`. To undo the rename, give `{old}` the new name as an alias, \
+         and run `migrate`"
     );
     let refusal = core::NewerDocument {
         collection: collection.clone(),
@@ -38,24 +38,47 @@ pub(super) fn check(
     Err(core::Error::NewerDocument(Box::new(refusal)).into())
 }
 
-/// Returns the path of such a field in the release `before`, and its alias there.
-fn find(writer: &Type, before: &Type, after: &Type) -> Option<(String, String)> {
-    let (missed, removed) = (compare(writer, after), compare(before, after));
-    compare(writer, before).into_iter().find_map(|renamed| {
-        let (Change::FieldRenamed(old), Some(Step::Field(new))) =
-            (&renamed.change, renamed.path.last())
-        else {
+/// Returns the path of such a field in the last of the `later` types, and its name in `writer`.
+fn find(writer: &Type, later: &[&Type]) -> Option<(String, String)> {
+    let mut renames = Vec::new();
+    for pair in later.windows(2) {
+        for difference in compare(writer, pair[0]) {
+            if matches!(difference.change, Change::FieldRenamed(_))
+                && !renames.contains(&difference)
+            {
+                renames.push(difference);
+            }
+        }
+        let differences = compare(pair[0], pair[1]);
+        renames.retain_mut(|rename| follow(&mut rename.path, &differences));
+    }
+    let missed = compare(writer, later.last()?);
+    renames.iter().find_map(|rename| {
+        let Change::FieldRenamed(old) = &rename.change else {
             return None;
         };
-        (removes(&missed, old) && !removes(&removed, new))
-            .then(|| (renamed.field(), old.to_string()))
+        let former = with_name(&rename.path, old)?;
+        let is_missed = missed
+            .iter()
+            .any(|one| one.is_removal() && one.path == former);
+        is_missed.then(|| (rename.field(), old.to_string()))
     })
 }
 
-/// It compares only the last names of paths, since the fields above may have been renamed too.
-fn removes(differences: &[Difference], name: &str) -> bool {
-    differences.iter().any(|one| {
-        matches!(one.change, Change::FieldRemoved | Change::FieldReplaced(_))
-            && matches!(one.path.last(), Some(Step::Field(last)) if last == name)
-    })
+/// Gives a path the names of the next type, whose differences list outer fields first. Returns whether that type has the field.
+fn follow(path: &mut [Step], differences: &[Difference]) -> bool {
+    for difference in differences {
+        if let Change::FieldRenamed(old) = &difference.change
+            && with_name(&difference.path, old).is_some_and(|former| path.starts_with(&former))
+        {
+            path[..difference.path.len()].clone_from_slice(&difference.path);
+        }
+    }
+    let removes = |one: &Difference| one.is_removal() && path.starts_with(&one.path);
+    !differences.iter().any(removes)
+}
+
+/// Returns the path of another field of the same struct.
+fn with_name(path: &[Step], name: &str) -> Option<Vec<Step>> {
+    Some([path.split_last()?.1, &[Step::Field(name.to_owned().into())]].concat())
 }

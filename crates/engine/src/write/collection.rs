@@ -45,6 +45,8 @@ pub(super) struct CollectionPlanner<'a> {
     pub before: Before,
     /// Whether a command supplies the contents that are being stored. Otherwise the program's own type has rewritten them.
     is_command: bool,
+    /// Whether that command replaces a document with raw bytes.
+    is_raw: bool,
     /// Whether this attempt has held the program's own type, and the writer.
     has_held: [bool; 2],
     /// Whether the contents of the operations may lack a computed default, once that is known.
@@ -82,6 +84,7 @@ impl<'a> CollectionPlanner<'a> {
             is_validated: false,
             before: Before::Unknown,
             is_command: false,
+            is_raw: false,
             has_held: [false; 2],
             lacks_defaults: OnceCell::new(),
             checker: None,
@@ -134,6 +137,7 @@ impl<'a> CollectionPlanner<'a> {
         revision: Option<Revision>,
     ) -> Result<OperationResult> {
         self.is_command = true;
+        self.is_raw = matches!(command, Command::Update { .. } | Command::Overwrite { .. });
         let result = match self.plan_blind(plan, command, revision) {
             Ok(None) => self.plan_command(plan, command, revision),
             Ok(Some(result)) => Ok(result),
@@ -460,7 +464,11 @@ impl<'a> CollectionPlanner<'a> {
         stored: Option<&[u8]>,
     ) -> Result<OperationResult> {
         if self.collection.has_hidden_names && !self.is_restore {
-            check_read_back(self.context, self.collection, contents)?;
+            // Raw bytes or a second struct may be meant for the next release, as in BonsaiDb 0.5.
+            let own = self.collection.document_type.fingerprint();
+            let is_typed = !self.is_raw && self.writer.is_some_and(|ty| ty.fingerprint() == own);
+            let is_own = !self.is_command || is_typed;
+            check_read_back(self.context, self.collection, contents, is_own)?;
         }
         self.hold_type(plan)?;
         let filled = match &self.collection.fill {

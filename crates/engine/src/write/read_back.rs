@@ -7,39 +7,44 @@ use crate::context::Context;
 use crate::documents::Collection;
 use crate::{Result, user_code};
 
-/// Fails if this program cannot decode contents, or would lose a name that they have twice: serde then reads a flattened `Option`
-/// as `None`. Only a type with hidden names writes such contents.
+/// Fails if this program would lose a name that contents have twice: serde then fails, or reads a flattened `Option` as `None`.
+/// Also fails if its own type has written them, and cannot decode them. Only a type with hidden names writes such contents.
 #[inline(never)]
 pub(super) fn check_read_back(
     context: &Context,
     collection: &Collection,
     contents: &[u8],
+    is_own: bool,
 ) -> Result<()> {
     if !collection.has_hidden_names {
         return Ok(());
     }
     let (schematic, name) = (&context.schematic, &collection.name);
-    let repeated = collection.has_flattened.then(|| repeated_names(contents));
-    let reason = if let Some(repeated @ [first, ..]) = repeated.as_deref() {
-        let round_trip = || schematic.collection(name)?.reencode(contents);
-        match user_code::call("deserialization", round_trip) {
-            Ok(again) if repeated_names(&again).len() >= repeated.len() => return Ok(()),
-            _ => format!(
-                "it has the field `{first:.100}` twice, and could not be read again. Take that key \
-                 out of its flattened map. Beside a map, a flattened enum needs both `tag` and \
-                 `content`"
-            ),
-        }
-    } else {
-        let check = || schematic.check_document(name, None, contents);
-        match user_code::call("deserialization", check) {
-            Ok(()) => return Ok(()),
-            Err(error) => format!(
+    let repeated = repeated_names(contents);
+    let reason = if repeated.is_empty() {
+        let decode = || schematic.check_document(name, None, contents);
+        let decoded = is_own.then(|| user_code::call("deserialization", decode));
+        decoded.and_then(Result::err).map(|error| {
+            format!(
                 "its type could not read it again, as when a key of a flattened map is the name or \
                  alias of a field: {error}"
-            ),
-        }
+            )
+        })
+    } else {
+        let round_trip = || schematic.collection(name)?.reencode(contents);
+        let again = user_code::call("deserialization", round_trip).unwrap_or_default();
+        let kept = repeated_names(&again);
+        let lost = repeated.iter().find(|one| kept.binary_search(one).is_err());
+        lost.map(|(field, _)| {
+            format!(
+                "it has the field `{field:.100}` twice, and could not be read again. Take that key \
+                 out of its flattened map. Beside a map, a flattened enum needs both `tag` and \
+                 `content`"
+            )
+        })
     };
-    let collection = name.clone();
-    Err(core::Error::InvalidDocument { collection, reason }.into())
+    reason.map_or(Ok(()), |reason| {
+        let collection = name.clone();
+        Err(core::Error::InvalidDocument { collection, reason }.into())
+    })
 }

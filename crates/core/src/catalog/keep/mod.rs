@@ -29,7 +29,7 @@ use bonsaidb_pot::Tree;
 use self::hidden_variants::Reader;
 use self::merge::{Inputs, Style};
 pub use self::order::{is_same, may_reorder};
-pub use self::paths::{describes, has_flattened, has_hidden_names, hides, nearest};
+pub use self::paths::{describes, has_hidden_names, hides, nearest};
 pub use self::repeated_names::repeated_names;
 use crate::Result;
 use crate::catalog::versions;

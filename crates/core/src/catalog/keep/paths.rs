@@ -71,11 +71,6 @@ pub fn has_hidden_names(ty: &Type) -> bool {
     hides_names(ty) || !matches!(ty, Type::Known(..)) && ty.children().any(has_hidden_names)
 }
 
-/// Whether any described struct of a type has a flattened member whose names it does not list.
-pub fn has_flattened(ty: &Type) -> bool {
-    matches!(ty, Type::Struct(one) if one.hides_names()) || ty.children().any(has_flattened)
-}
-
 /// Whether a type may read names of its own that it does not list.
 pub(super) fn hides_names(ty: &Type) -> bool {
     match ty {

@@ -75,6 +75,11 @@ pub enum Change {
 }
 
 impl Difference {
+    /// Whether only the writer has the field.
+    pub const fn is_removal(&self) -> bool {
+        matches!(self.change, Change::FieldRemoved | Change::FieldReplaced(_))
+    }
+
     /// Returns the names on the path, joined by points, as `removed` takes them: `items.price`.
     pub fn field(&self) -> String {
         let names = self.path.iter().filter_map(|step| match step {

@@ -175,7 +175,7 @@ impl Pair<'_> {
         })?;
         struct_at(last, gone).filter(|(parent, _)| writes(parent, new))?;
         let mut later = types::compare(&last.contents, &self.reader.contents).into_iter();
-        let later = later.find(|one| one.path == gone.path && is_removal(one))?;
+        let later = later.find(|one| one.path == gone.path && one.is_removal())?;
         Some((last, later))
     }
 
@@ -254,8 +254,8 @@ impl Pair<'_> {
 
     /// Reports a field that the release before has removed, and the program has again.
     fn reused_name(&self, gone: &Difference, differences: &[Difference]) -> Option<SchemaChange> {
-        let is_still_gone = |one: &Difference| is_removal(one) && gone.path.starts_with(&one.path);
-        if !is_removal(gone) || differences.iter().any(is_still_gone) {
+        let is_still_gone = |one: &Difference| one.is_removal() && gone.path.starts_with(&one.path);
+        if !gone.is_removal() || differences.iter().any(is_still_gone) {
             return None;
         }
         let field = gone.field();
@@ -365,13 +365,6 @@ fn rolled_back(change: &Change, field: &str) -> Option<String> {
 
 fn writes(parent: &Struct, name: &str) -> bool {
     parent.fields.iter().any(|one| one.name == name)
-}
-
-const fn is_removal(difference: &Difference) -> bool {
-    matches!(
-        difference.change,
-        Change::FieldRemoved | Change::FieldReplaced(_)
-    )
 }
 
 /// Lists the fields that only `other` has, beside the one that a difference names in `ty`, and of its type.
