@@ -477,6 +477,27 @@ fn a_name_twice_is_found_in_each_element_of_an_undescribed_type() {
 }
 
 #[test]
+fn a_rollback_keeps_an_unknown_field_that_has_a_name_twice() {
+    beside!(Cached, BTreeMap<String, Value>, (name = "caches"), #[serde(skip_deserializing)] age);
+    beside!(Old, Role, (name = "people"), tel);
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "people")]
+    struct New {
+        tel: Option<u32>,
+        cached: Option<Cached>,
+        #[serde(flatten)]
+        rest: Role,
+    }
+    let folder = tempfile::tempdir().unwrap();
+    drop(open::<Old>(&folder));
+    let new = from::<New>(&json!({ "kind": "Guest", "cached": { "age": 1 } }));
+    new.push_into(&open::<New>(&folder)).unwrap();
+    Old::update_fields(&1, &open::<Old>(&folder), |one| one.tel.set(5)).unwrap();
+    let read = New::get(&1, &open::<New>(&folder)).unwrap().unwrap();
+    assert_eq!(read.contents.cached.unwrap().rest["age"], 1);
+}
+
+#[test]
 fn a_second_struct_and_raw_bytes_may_be_meant_for_the_next_release() {
     beside!(Old, Role, (name = "people"), age);
     #[derive(Clone, Debug, Serialize, Deserialize, Collection)]

@@ -25,7 +25,7 @@ pub(super) fn check(
         "a later release has renamed the field `{old}` of `{collection}` to `{field}` and dropped \
          its alias, so it would miss what this program writes: use a release that has \
          `#[serde(alias = \"{old}\")]`. To undo the rename, give `{old}` the new name as an alias, \
-         and run `migrate`"
+         and keep that"
     );
     let refusal = core::NewerDocument {
         collection: collection.clone(),

@@ -31,6 +31,17 @@ use crate::documents::{Collection, expiry_default, overflow, packed};
 use crate::views::{DocumentWrite, EagerUpdates, ViewIndex};
 use crate::{Error, Result};
 
+/// The origin of the contents that are being stored.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Source {
+    /// The program's own type has rewritten them, outside of any command.
+    Rewrite,
+    /// A command that the writer's type may have serialized.
+    Writer,
+    /// A command that replaces a document with raw bytes.
+    Raw,
+}
+
 /// The part of a transaction that is on one collection.
 pub(super) struct CollectionPlanner<'a> {
     pub context: &'a Context,
@@ -43,10 +54,7 @@ pub(super) struct CollectionPlanner<'a> {
     pub is_validated: bool,
     /// The document that the next command replaces, as the closure has read it.
     pub before: Before,
-    /// Whether a command supplies the contents that are being stored. Otherwise the program's own type has rewritten them.
-    is_command: bool,
-    /// Whether that command replaces a document with raw bytes.
-    is_raw: bool,
+    source: Source,
     /// Whether this attempt has held the program's own type, and the writer.
     has_held: [bool; 2],
     /// Whether the contents of the operations may lack a computed default, once that is known.
@@ -83,8 +91,7 @@ impl<'a> CollectionPlanner<'a> {
             is_restore: false,
             is_validated: false,
             before: Before::Unknown,
-            is_command: false,
-            is_raw: false,
+            source: Source::Rewrite,
             has_held: [false; 2],
             lacks_defaults: OnceCell::new(),
             checker: None,
@@ -136,14 +143,16 @@ impl<'a> CollectionPlanner<'a> {
         command: &Command,
         revision: Option<Revision>,
     ) -> Result<OperationResult> {
-        self.is_command = true;
-        self.is_raw = matches!(command, Command::Update { .. } | Command::Overwrite { .. });
+        self.source = match command {
+            Command::Update { .. } | Command::Overwrite { .. } => Source::Raw,
+            _ => Source::Writer,
+        };
         let result = match self.plan_blind(plan, command, revision) {
             Ok(None) => self.plan_command(plan, command, revision),
             Ok(Some(result)) => Ok(result),
             Err(error) => Err(error),
         };
-        self.is_command = false;
+        self.source = Source::Rewrite;
         result
     }
 
@@ -466,13 +475,18 @@ impl<'a> CollectionPlanner<'a> {
         if self.collection.has_hidden_names && !self.is_restore {
             // Raw bytes or a second struct may be meant for the next release, as in BonsaiDb 0.5.
             let own = self.collection.document_type.fingerprint();
-            let is_typed = !self.is_raw && self.writer.is_some_and(|ty| ty.fingerprint() == own);
-            let is_own = !self.is_command || is_typed;
+            let is_own = match self.source {
+                Source::Rewrite => true,
+                Source::Writer => self.writer.is_some_and(|ty| ty.fingerprint() == own),
+                Source::Raw => false,
+            };
             check_read_back(self.context, self.collection, contents, is_own)?;
         }
         self.hold_type(plan)?;
         let filled = match &self.collection.fill {
-            Some(fill) if self.is_command => self.fill_foreign(plan, fill, contents)?,
+            Some(fill) if self.source != Source::Rewrite => {
+                self.fill_foreign(plan, fill, contents)?
+            }
             _ => None,
         };
         let (revision, contents) = match &filled {
@@ -525,8 +539,9 @@ impl<'a> CollectionPlanner<'a> {
     /// Holds the type that has serialized the contents that are being stored.
     #[inline]
     fn hold_type(&mut self, plan: &mut Plan<'_>) -> Result<()> {
-        let has_held = &mut self.has_held[usize::from(self.is_command)];
-        let writer = match (std::mem::replace(has_held, true), self.is_command) {
+        let is_command = self.source != Source::Rewrite;
+        let has_held = &mut self.has_held[usize::from(is_command)];
+        let writer = match (std::mem::replace(has_held, true), is_command) {
             (false, false) => Some(&self.collection.document_type),
             (false, true) if !self.is_restore => self.writer,
             _ => return Ok(()),

@@ -1,7 +1,7 @@
 //! The check that a type reads what it has written. The keys of a flattened map may collide with the names of other fields.
 
 use bonsaidb_core as core;
-use bonsaidb_core::internal::catalog::keep::repeated_names;
+use bonsaidb_core::internal::catalog::keep::{lost_repeated_name, repeated_name};
 
 use crate::context::Context;
 use crate::documents::Collection;
@@ -20,26 +20,24 @@ pub(super) fn check_read_back(
         return Ok(());
     }
     let (schematic, name) = (&context.schematic, &collection.name);
-    let repeated = repeated_names(contents);
-    let reason = if repeated.is_empty() {
+    let reason = if let Some(repeated) = repeated_name(contents) {
+        let round_trip = || schematic.collection(name)?.reencode(contents);
+        let after = user_code::call("deserialization", round_trip);
+        let lost = after.map_or(Some(repeated), |after| lost_repeated_name(contents, &after));
+        lost.map(|field| {
+            format!(
+                "it has the field `{field:.100}` twice, and could not be read again. Take that key \
+                 out of its flattened map. Beside a map, a flattened enum needs both `tag` and \
+                 `content`"
+            )
+        })
+    } else {
         let decode = || schematic.check_document(name, None, contents);
         let decoded = is_own.then(|| user_code::call("deserialization", decode));
         decoded.and_then(Result::err).map(|error| {
             format!(
                 "its type could not read it again, as when a key of a flattened map is the name or \
                  alias of a field: {error}"
-            )
-        })
-    } else {
-        let round_trip = || schematic.collection(name)?.reencode(contents);
-        let again = user_code::call("deserialization", round_trip).unwrap_or_default();
-        let kept = repeated_names(&again);
-        let lost = repeated.iter().find(|one| kept.binary_search(one).is_err());
-        lost.map(|(field, _)| {
-            format!(
-                "it has the field `{field:.100}` twice, and could not be read again. Take that key \
-                 out of its flattened map. Beside a map, a flattened enum needs both `tag` and \
-                 `content`"
             )
         })
     };

@@ -1,42 +1,58 @@
-//! The search for names that a struct has twice. Serde writes that if a flattened map has the name of another field as a key.
+//! The search for a name that a struct has twice. Serde writes that if a flattened map has the name of another field as a key.
+
+use std::collections::HashMap;
 
 use bonsaidb_collections::{IteratorExt, sort};
 use bonsaidb_pot::Tree;
 
-use super::digest::{hash, of_key};
+use super::digest::of_key;
 use super::parse;
 
-/// Returns the texts that a map or struct of the contents has as two keys, each with a hash of the path to that map. They are sorted.
-pub fn repeated_names(contents: &[u8]) -> Vec<(&str, u64)> {
-    let mut found = parse(contents).as_ref().map(find).unwrap_or_default();
-    sort(&mut found);
-    found
+/// Returns a text that some map or struct of the contents has as two keys.
+pub fn repeated_name(contents: &[u8]) -> Option<&str> {
+    find(&parse(contents)?)
 }
 
-fn find<'a>(tree: &Tree<'a>) -> Vec<(&'a str, u64)> {
-    let mut found = Vec::new();
-    let mut add_below = |part, step: &dyn Fn() -> u64| {
-        let below = find(part).into_iter();
-        found.extend(below.map(|(name, path)| (name, hash((step(), path)))));
-    };
+/// Returns such a text that the same map no longer has twice `after` a round trip. Maps that it lacks do not count.
+pub fn lost_repeated_name<'a>(contents: &'a [u8], after: &[u8]) -> Option<&'a str> {
+    find_lost(&parse(contents)?, &parse(after)?)
+}
+
+fn find<'a>(tree: &Tree<'a>) -> Option<&'a str> {
     match tree {
-        Tree::Map(entries) => {
-            for (key, value) in entries {
-                add_below(value, &|| of_key(key));
-            }
-            let keys = entries.iter().map(|(key, _)| key);
-            let mut names = keys.filter_map(Tree::as_str).collect_vec();
-            sort(&mut names);
-            let repeated = names.windows(2).filter(|pair| pair[0] == pair[1]);
-            found.extend(repeated.map(|pair| (pair[0], 0)));
-        }
-        Tree::List(elements) => {
-            for (position, element) in (0..).zip(elements) {
-                add_below(element, &|| position);
-            }
-        }
-        Tree::Variant(_, content) => add_below(content, &|| 0),
-        Tree::Scalar(_) | Tree::Text(_) | Tree::Name(_) => {}
+        Tree::Map(entries) => (repeated(entries).first().copied())
+            .or_else(|| entries.iter().find_map(|(_, value)| find(value))),
+        Tree::List(elements) => elements.iter().find_map(find),
+        Tree::Variant(_, content) => find(content),
+        Tree::Scalar(_) | Tree::Text(_) | Tree::Name(_) => None,
     }
-    found
+}
+
+fn find_lost<'a>(tree: &Tree<'a>, after: &Tree<'_>) -> Option<&'a str> {
+    match (tree, after) {
+        (Tree::Map(entries), Tree::Map(after)) => {
+            let (mut names, kept) = (repeated(entries).into_iter(), repeated(after));
+            let after = after.iter().map(|(key, value)| (of_key(key), value));
+            let mut after: HashMap<_, _> = after.collect();
+            let mut entries = entries.iter().rev();
+            (names.find(|name| kept.binary_search(name).is_err())).or_else(|| {
+                entries.find_map(|(key, value)| find_lost(value, after.remove(&of_key(key))?))
+            })
+        }
+        (Tree::List(elements), Tree::List(after)) => {
+            let mut pairs = elements.iter().zip(after);
+            pairs.find_map(|(element, after)| find_lost(element, after))
+        }
+        (Tree::Variant(_, content), Tree::Variant(_, after)) => find_lost(content, after),
+        _ => None,
+    }
+}
+
+/// Returns the texts that several entries have as their key, sorted.
+fn repeated<'a>(entries: &[(Tree<'a>, Tree<'a>)]) -> Vec<&'a str> {
+    let keys = entries.iter().map(|(key, _)| key);
+    let mut names = keys.filter_map(Tree::as_str).collect_vec();
+    sort(&mut names);
+    let repeated = names.windows(2).filter(|pair| pair[0] == pair[1]);
+    repeated.map(|pair| pair[0]).collect_vec()
 }
