@@ -31,6 +31,7 @@ mod reader;
 mod scalar;
 mod ser;
 mod stripped;
+mod structs;
 mod tree;
 mod value;
 mod writer;
@@ -49,6 +50,7 @@ use self::reader::Reader;
 #[doc(hidden)]
 pub use self::ser::is_text;
 pub use self::stripped::{Extractor, FieldCursor, Scalar};
+pub use self::structs::has_only_structs;
 pub use self::tree::Tree;
 pub use self::value::Value;
 use self::writer::Writer;

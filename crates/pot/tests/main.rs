@@ -6,6 +6,7 @@ mod compatibility;
 mod dictionary;
 mod round_trips;
 mod single_fields;
+mod structs;
 
 use std::fmt::Debug;
 

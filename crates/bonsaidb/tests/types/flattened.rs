@@ -548,6 +548,33 @@ fn a_key_that_another_field_reads_does_not_make_a_document_unreadable() {
 }
 
 #[test]
+fn a_field_with_the_name_of_its_tag_is_not_stored() {
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    struct Card {
+        kind: u8,
+    }
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    #[serde(tag = "kind")]
+    enum Pay {
+        Cash,
+        Card(Card),
+    }
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "bills")]
+    struct Bill {
+        pay: Pay,
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let db = open::<Bill>(&folder);
+    Bill { pay: Pay::Cash }.push_into(&db).unwrap();
+    let pay = Pay::Card(Card { kind: 1 });
+    let refusal = Bill { pay }.push_into(&db).unwrap_err().to_string();
+    for part in ["`kind` twice", "`tag`"] {
+        assert!(refusal.contains(part), "{refusal}");
+    }
+}
+
+#[test]
 fn a_name_twice_is_stored_if_the_type_reads_it() {
     beside!(Cached, BTreeMap<String, Value>, (name = "people"), #[serde(skip_deserializing)] age);
     let folder = tempfile::tempdir().unwrap();

@@ -2,6 +2,8 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::internal::catalog::keep::{lost_repeated_name, repeated_name};
+use bonsaidb_core::internal::catalog::versions;
+use bonsaidb_pot::has_only_structs;
 
 use crate::context::Context;
 use crate::documents::Collection;
@@ -9,6 +11,7 @@ use crate::{Result, user_code};
 
 /// Fails if this program would lose a name that contents have twice: serde then fails, or reads a flattened `Option` as `None`.
 /// Also fails if its own type has written them, and cannot decode them. Only a type with hidden names writes such contents.
+/// Names cannot collide in plain structs, so those are not read back.
 #[inline(never)]
 pub(super) fn check_read_back(
     context: &Context,
@@ -16,7 +19,7 @@ pub(super) fn check_read_back(
     contents: &[u8],
     is_own: bool,
 ) -> Result<()> {
-    if !collection.has_hidden_names {
+    if !collection.has_hidden_names || has_only_structs(versions::split(contents).1) {
         return Ok(());
     }
     let (schematic, name) = (&context.schematic, &collection.name);
@@ -27,8 +30,8 @@ pub(super) fn check_read_back(
         lost.map(|field| {
             format!(
                 "it has the field `{field:.100}` twice, and could not be read again. Take that key \
-                 out of its flattened map. Beside a map, a flattened enum needs both `tag` and \
-                 `content`"
+                 out of its flattened map. An enum needs both `tag` and `content` if it is \
+                 flattened beside a map, or has a field with the name of its tag"
             )
         })
     } else {
