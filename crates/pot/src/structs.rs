@@ -1,4 +1,4 @@
-//! The test whether all maps of a value are structs. Pot has one atom for both, but only the keys of a struct are symbols.
+//! The test whether all maps of a value are structs. Pot has one atom for both, but the keys of a struct are symbols.
 
 use crate::atom::{self, DEPTH_MAX, Header, REPEATED_NAME_MAX};
 
@@ -6,6 +6,7 @@ use crate::atom::{self, DEPTH_MAX, Header, REPEATED_NAME_MAX};
 const FIELDS_MAX: u64 = 128;
 
 /// Returns whether each map in `bytes` is a struct with distinct field names. One with `#[serde(flatten)]` is written as a map.
+/// A map that is empty, or whose keys are unit variants, counts as a struct.
 ///
 /// It is much faster than [parsing](crate::Tree::parse), and does not validate. It returns false for more than 128 fields, for a name
 /// of more than 64 bytes, and for version 0 of Pot.

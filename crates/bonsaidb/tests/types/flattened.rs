@@ -450,6 +450,33 @@ fn a_name_twice_does_not_turn_a_flattened_option_into_none() {
 }
 
 #[test]
+fn a_name_twice_does_not_turn_the_flattened_option_around_it_into_none() {
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    struct Address {
+        city: String,
+        #[serde(flatten)]
+        extra: BTreeMap<String, String>,
+    }
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    struct Shipping {
+        address: Address,
+    }
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "orders")]
+    struct Order {
+        #[serde(flatten)]
+        shipping: Option<Shipping>,
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let (city, extra) = ("Oslo".into(), [("city".into(), "Bergen".into())].into());
+    let address = Address { city, extra };
+    let shipping = Some(Shipping { address });
+    let pushed = Order { shipping }.push_into(&open::<Order>(&folder));
+    let refusal = pushed.unwrap_err().to_string();
+    assert!(refusal.contains("`city` twice"), "{refusal}");
+}
+
+#[test]
 fn a_name_twice_is_found_in_each_element_of_an_undescribed_type() {
     #[derive(Clone, Debug, Serialize, Deserialize)]
     struct Member {
@@ -477,7 +504,7 @@ fn a_name_twice_is_found_in_each_element_of_an_undescribed_type() {
 }
 
 #[test]
-fn a_rollback_keeps_an_unknown_field_that_has_a_name_twice() {
+fn a_rollback_cannot_change_a_document_whose_unknown_field_has_a_name_twice() {
     beside!(Cached, BTreeMap<String, Value>, (name = "caches"), #[serde(skip_deserializing)] age);
     beside!(Old, Role, (name = "people"), tel);
     #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
@@ -492,7 +519,10 @@ fn a_rollback_keeps_an_unknown_field_that_has_a_name_twice() {
     drop(open::<Old>(&folder));
     let new = from::<New>(&json!({ "kind": "Guest", "cached": { "age": 1 } }));
     new.push_into(&open::<New>(&folder)).unwrap();
-    Old::update_fields(&1, &open::<Old>(&folder), |one| one.tel.set(5)).unwrap();
+    // Its round trip drops the field, just as if the name had made it unreadable.
+    let updated = Old::update_fields(&1, &open::<Old>(&folder), |one| one.tel.set(5));
+    let refusal = updated.unwrap_err().to_string();
+    assert!(refusal.contains("`age` twice"), "{refusal}");
     let read = New::get(&1, &open::<New>(&folder)).unwrap().unwrap();
     assert_eq!(read.contents.cached.unwrap().rest["age"], 1);
 }

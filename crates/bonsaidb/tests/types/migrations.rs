@@ -7,7 +7,7 @@ use bonsaidb::core::schema::{Collection, SerializedCollection};
 use bonsaidb::core::transaction::Transact;
 use serde::{Deserialize, Serialize};
 
-use super::programs::{Nodes, Served, refused};
+use super::programs::{Nodes, Served, open, refused};
 
 fn next_number() -> u64 {
     static NEXT: AtomicU64 = AtomicU64::new(0);
@@ -135,4 +135,27 @@ fn a_follower_serves_no_value_that_its_older_leader_cannot_store() {
         "{error}"
     );
     refused("`migrate`", Ticketed::migrate(&nodes.follower).run());
+}
+
+#[test]
+fn a_migration_keeps_a_document_that_the_type_could_not_read_again() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "notes")]
+    struct Old {
+        tags: Vec<String>,
+    }
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "notes")]
+    struct New {
+        #[serde(skip_serializing_if = "Vec::is_empty")] // It lacks `default`.
+        tags: Vec<String>,
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let tags = Vec::new();
+    Old { tags }.push_into(&open::<Old>(&folder)).unwrap();
+    let db = open::<New>(&folder);
+    let report = New::migrate(&db).run().unwrap();
+    New::get(&1, &db).unwrap().unwrap();
+    let errors = format!("{:?}", report.errors);
+    assert!(errors.contains("missing field `tags`"), "{errors}");
 }

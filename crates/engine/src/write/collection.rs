@@ -22,7 +22,6 @@ use bonsaidb_store::{Plan, Read, Snapshot};
 use super::Writer;
 use super::charges::{Charges, Payer};
 use super::constraints::{Constraints, Deferred};
-use super::read_back::check_read_back;
 use crate::changeset::Changeset;
 use crate::context::Context;
 use crate::documents::IdAssigner;
@@ -33,7 +32,7 @@ use crate::{Error, Result};
 
 /// The origin of the contents that are being stored.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Source {
+pub(super) enum Source {
     /// The program's own type has rewritten them, outside of any command.
     Rewrite,
     /// A command that the writer's type may have serialized.
@@ -54,7 +53,7 @@ pub(super) struct CollectionPlanner<'a> {
     pub is_validated: bool,
     /// The document that the next command replaces, as the closure has read it.
     pub before: Before,
-    source: Source,
+    pub source: Source,
     /// Whether this attempt has held the program's own type, and the writer.
     has_held: [bool; 2],
     /// Whether the contents of the operations may lack a computed default, once that is known.
@@ -473,14 +472,7 @@ impl<'a> CollectionPlanner<'a> {
         stored: Option<&[u8]>,
     ) -> Result<OperationResult> {
         if self.collection.has_hidden_names && !self.is_restore {
-            // Raw bytes or a second struct may be meant for the next release, as in BonsaiDb 0.5.
-            let own = self.collection.document_type.fingerprint();
-            let is_own = match self.source {
-                Source::Rewrite => true,
-                Source::Writer => self.writer.is_some_and(|ty| ty.fingerprint() == own),
-                Source::Raw => false,
-            };
-            check_read_back(self.context, self.collection, contents, is_own)?;
+            self.check_names(contents)?;
         }
         self.hold_type(plan)?;
         let filled = match &self.collection.fill {

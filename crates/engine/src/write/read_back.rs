@@ -5,25 +5,40 @@ use bonsaidb_core::internal::catalog::keep::{lost_repeated_name, repeated_name};
 use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_pot::has_only_structs;
 
+use super::collection::{CollectionPlanner, Source};
 use crate::context::Context;
 use crate::documents::Collection;
 use crate::{Result, user_code};
 
+impl CollectionPlanner<'_> {
+    /// Reads new contents back, unless all their maps are structs with distinct names.
+    #[inline(never)]
+    pub fn check_names(&self, contents: &[u8]) -> Result<()> {
+        if has_only_structs(versions::split(contents).1) {
+            return Ok(());
+        }
+        // Raw bytes or a second struct may be meant for the next release, as in BonsaiDb 0.5.
+        let own = self.collection.document_type.fingerprint();
+        let is_own = match self.source {
+            Source::Rewrite => true,
+            Source::Writer => self.writer.is_some_and(|ty| ty.fingerprint() == own),
+            Source::Raw => false,
+        };
+        check_read_back(self.context, self.collection, contents, is_own)
+    }
+}
+
 /// Fails if this program would lose a name that contents have twice: serde then fails, or reads a flattened `Option` as `None`.
-/// Also fails if its own type has written them, and cannot decode them. Only a type with hidden names writes such contents.
-/// Names cannot collide in plain structs, so those are not read back.
-#[inline(never)]
+/// Also fails if its own type has written them, and cannot decode them.
 pub(super) fn check_read_back(
     context: &Context,
     collection: &Collection,
     contents: &[u8],
     is_own: bool,
 ) -> Result<()> {
-    if !collection.has_hidden_names || has_only_structs(versions::split(contents).1) {
-        return Ok(());
-    }
     let (schematic, name) = (&context.schematic, &collection.name);
-    let reason = if let Some(repeated) = repeated_name(contents) {
+    let repeated = collection.has_hidden_names.then(|| repeated_name(contents));
+    let reason = if let Some(repeated) = repeated.flatten() {
         let round_trip = || schematic.collection(name)?.reencode(contents);
         let after = user_code::call("deserialization", round_trip);
         let lost = after.map_or(Some(repeated), |after| lost_repeated_name(contents, &after));
@@ -39,8 +54,8 @@ pub(super) fn check_read_back(
         let decoded = is_own.then(|| user_code::call("deserialization", decode));
         decoded.and_then(Result::err).map(|error| {
             format!(
-                "its type could not read it again, as when a key of a flattened map is the name or \
-                 alias of a field: {error}"
+                "its type could not read it again, as when a skipped field has no default, or a \
+                 key of a flattened map is the name or alias of a field: {error}"
             )
         })
     };

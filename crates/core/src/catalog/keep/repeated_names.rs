@@ -13,7 +13,8 @@ pub fn repeated_name(contents: &[u8]) -> Option<&str> {
     find(&parse(contents)?)
 }
 
-/// Returns such a text that the same map no longer has twice `after` a round trip. Maps that it lacks do not count.
+/// Returns such a text that the same map no longer has twice `after` a round trip. That includes a map which has gone, since a
+/// flattened `Option` around it reads as `None`.
 pub fn lost_repeated_name<'a>(contents: &'a [u8], after: &[u8]) -> Option<&'a str> {
     find_lost(&parse(contents)?, &parse(after)?)
 }
@@ -36,15 +37,18 @@ fn find_lost<'a>(tree: &Tree<'a>, after: &Tree<'_>) -> Option<&'a str> {
             let mut after: HashMap<_, _> = after.collect();
             let mut entries = entries.iter().rev();
             (names.find(|name| kept.binary_search(name).is_err())).or_else(|| {
-                entries.find_map(|(key, value)| find_lost(value, after.remove(&of_key(key))?))
+                entries.find_map(|(key, value)| match after.remove(&of_key(key)) {
+                    Some(after) => find_lost(value, after),
+                    None => find(value),
+                })
             })
         }
-        (Tree::List(elements), Tree::List(after)) => {
+        (Tree::List(elements), Tree::List(after)) if elements.len() == after.len() => {
             let mut pairs = elements.iter().zip(after);
             pairs.find_map(|(element, after)| find_lost(element, after))
         }
         (Tree::Variant(_, content), Tree::Variant(_, after)) => find_lost(content, after),
-        _ => None,
+        _ => find(tree),
     }
 }
 
