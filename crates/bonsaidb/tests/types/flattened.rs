@@ -599,7 +599,7 @@ fn a_field_with_the_name_of_its_tag_is_not_stored() {
     Bill { pay: Pay::Cash }.push_into(&db).unwrap();
     let pay = Pay::Card(Card { kind: 1 });
     let refusal = Bill { pay }.push_into(&db).unwrap_err().to_string();
-    for part in ["`kind` twice", "`tag`"] {
+    for part in ["`kind` twice", "rename a field"] {
         assert!(refusal.contains(part), "{refusal}");
     }
 }

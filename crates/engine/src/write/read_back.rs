@@ -45,8 +45,8 @@ pub(super) fn check_read_back(
         lost.map(|field| {
             format!(
                 "it has the field `{field:.100}` twice, and could not be read again. Take that key \
-                 out of its flattened map. An enum needs both `tag` and `content` if it is \
-                 flattened beside a map, or has a field with the name of its tag"
+                 out of its flattened map, or rename a field that has the name of its enum's \
+                 `tag`. Beside a map, a flattened enum needs both `tag` and `content`"
             )
         })
     } else {

@@ -141,8 +141,8 @@ impl<Cn, C: 'static> AsyncFind<'_, Cn, C> {
 
     /// Omits damaged and undecodable documents, instead of failing.
     ///
-    /// A document with a field that a newer program has renamed is neither, and still fails with `NewerDocument`. Its other
-    /// fields can be [selected](Self::select).
+    /// That includes those in which a newer program has renamed a required field. If the field is optional or has a default, the
+    /// document decodes, and still fails with `NewerDocument`. Its other fields can then be [selected](Self::select).
     pub fn skip_unreadable(self) -> Self {
         self.with(|query| query.skip_unreadable = true)
     }

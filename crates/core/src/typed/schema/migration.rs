@@ -33,6 +33,7 @@ pub struct Migrated<PrimaryKey> {
     /// The number that were stored as the type writes them already.
     pub current: u64,
     /// The number left unchanged because they are unreadable: damaged, not convertible, or written by a newer program.
+    /// It includes those that would be unreadable as the type writes them.
     pub unreadable: u64,
     /// The ids and errors of the first 1,000 unreadable documents.
     pub errors: Vec<(PrimaryKey, Error)>,
