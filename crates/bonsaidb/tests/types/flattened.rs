@@ -468,11 +468,18 @@ fn a_name_twice_does_not_turn_the_flattened_option_around_it_into_none() {
         shipping: Option<Shipping>,
     }
     let folder = tempfile::tempdir().unwrap();
-    let (city, extra) = ("Oslo".into(), [("city".into(), "Bergen".into())].into());
-    let address = Address { city, extra };
-    let shipping = Some(Shipping { address });
-    let pushed = Order { shipping }.push_into(&open::<Order>(&folder));
-    let refusal = pushed.unwrap_err().to_string();
+    let db = open::<Order>(&folder);
+    let order = |key: &str| {
+        let (city, extra) = ("Oslo".into(), [(key.into(), "Bergen".into())].into());
+        let address = Address { city, extra };
+        let shipping = Some(Shipping { address });
+        Order { shipping }
+    };
+    let refusal = order("city").push_into(&db).unwrap_err().to_string();
+    assert!(refusal.contains("`city` twice"), "{refusal}");
+    let mut stored = order("via").push_into(&db).unwrap();
+    stored.contents = order("city");
+    let refusal = stored.update(&db).unwrap_err().to_string();
     assert!(refusal.contains("`city` twice"), "{refusal}");
 }
 
@@ -504,7 +511,7 @@ fn a_name_twice_is_found_in_each_element_of_an_undescribed_type() {
 }
 
 #[test]
-fn a_rollback_cannot_change_a_document_whose_unknown_field_has_a_name_twice() {
+fn an_unknown_field_that_has_a_name_twice_is_kept() {
     beside!(Cached, BTreeMap<String, Value>, (name = "caches"), #[serde(skip_deserializing)] age);
     beside!(Old, Role, (name = "people"), tel);
     #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
@@ -515,15 +522,29 @@ fn a_rollback_cannot_change_a_document_whose_unknown_field_has_a_name_twice() {
         #[serde(flatten)]
         rest: Role,
     }
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "people")]
+    struct Next {
+        tel: Option<u32>,
+        #[serde(default = "Uuid::now_v7")]
+        token: Uuid,
+        #[serde(flatten)]
+        rest: Role,
+    }
     let folder = tempfile::tempdir().unwrap();
     drop(open::<Old>(&folder));
     let new = from::<New>(&json!({ "kind": "Guest", "cached": { "age": 1 } }));
     new.push_into(&open::<New>(&folder)).unwrap();
-    // Its round trip drops the field, just as if the name had made it unreadable.
-    let updated = Old::update_fields(&1, &open::<Old>(&folder), |one| one.tel.set(5));
-    let refusal = updated.unwrap_err().to_string();
-    assert!(refusal.contains("`age` twice"), "{refusal}");
+    Old::update_fields(&1, &open::<Old>(&folder), |one| one.tel.set(5)).unwrap();
+    {
+        let db = open::<Next>(&folder);
+        let mut next = Next::get(&1, &db).unwrap().unwrap();
+        next.contents.tel = Some(6);
+        next.update(&db).unwrap();
+        assert!(Next::migrate(&db).run().unwrap().errors.is_empty());
+    }
     let read = New::get(&1, &open::<New>(&folder)).unwrap().unwrap();
+    assert_eq!(read.contents.tel, Some(6));
     assert_eq!(read.contents.cached.unwrap().rest["age"], 1);
 }
 

@@ -1,19 +1,27 @@
 //! The check that a type reads what it has written. The keys of a flattened map may collide with the names of other fields.
 
 use bonsaidb_core as core;
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::keep::{lost_repeated_name, repeated_name};
 use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_pot::has_only_structs;
+use bonsaidb_store::Plan;
 
 use super::collection::{CollectionPlanner, Source};
 use crate::context::Context;
-use crate::documents::Collection;
+use crate::documents::{Collection, packed};
 use crate::{Result, user_code};
 
 impl CollectionPlanner<'_> {
-    /// Reads new contents back, unless all their maps are structs with distinct names.
+    /// Reads the contents back that replace `row`, unless all their maps are structs with distinct names.
     #[inline(never)]
-    pub fn check_names(&self, contents: &[u8]) -> Result<()> {
+    pub fn check_names(
+        &self,
+        plan: &Plan<'_>,
+        id: &DocumentId,
+        contents: &[u8],
+        row: Option<&[u8]>,
+    ) -> Result<()> {
         if has_only_structs(versions::split(contents).1) {
             return Ok(());
         }
@@ -24,7 +32,12 @@ impl CollectionPlanner<'_> {
             Source::Writer => self.writer.is_some_and(|ty| ty.fingerprint() == own),
             Source::Raw => false,
         };
-        check_read_back(self.context, self.collection, contents, is_own)
+        // A write may repair a damaged document.
+        let stored = || {
+            let document = packed::document(plan, &self.collection.packing, row?, id.clone());
+            Some(document.ok()?.contents.into_vec())
+        };
+        check_read_back(self.context, self.collection, contents, &stored, is_own)
     }
 }
 
@@ -34,6 +47,7 @@ pub(super) fn check_read_back(
     context: &Context,
     collection: &Collection,
     contents: &[u8],
+    stored: &dyn Fn() -> Option<Vec<u8>>,
     is_own: bool,
 ) -> Result<()> {
     let (schematic, name) = (&context.schematic, &collection.name);
@@ -41,7 +55,9 @@ pub(super) fn check_read_back(
     let reason = if let Some(repeated) = repeated.flatten() {
         let round_trip = || schematic.collection(name)?.reencode(contents);
         let after = user_code::call("deserialization", round_trip);
-        let lost = after.map_or(Some(repeated), |after| lost_repeated_name(contents, &after));
+        let lost = after.map_or(Some(repeated), |after| {
+            lost_repeated_name(contents, &after, &stored().unwrap_or_default())
+        });
         lost.map(|field| {
             format!(
                 "it has the field `{field:.100}` twice, and could not be read again. Take that key \

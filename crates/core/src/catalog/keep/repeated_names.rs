@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use bonsaidb_collections::{IteratorExt, sort};
 use bonsaidb_pot::Tree;
 
-use super::digest::of_key;
+use super::digest::{Counts, Digest, of_key};
 use super::parse;
 
 /// Returns a text that some map or struct of the contents has as two keys.
@@ -14,9 +14,10 @@ pub fn repeated_name(contents: &[u8]) -> Option<&str> {
 }
 
 /// Returns such a text that the same map no longer has twice `after` a round trip. That includes a map which has gone, since a
-/// flattened `Option` around it reads as `None`.
-pub fn lost_repeated_name<'a>(contents: &'a [u8], after: &[u8]) -> Option<&'a str> {
-    find_lost(&parse(contents)?, &parse(after)?)
+/// flattened `Option` around it reads as `None`. An unknown field goes too, so a field does not count if it is `stored` like that.
+pub fn lost_repeated_name<'a>(contents: &'a [u8], after: &[u8], stored: &[u8]) -> Option<&'a str> {
+    let mut stored = parse(stored).map_or_else(Counts::default, |tree| Counts::of_parts(&[&tree]));
+    find_lost(&parse(contents)?, &parse(after)?, &mut stored)
 }
 
 fn find<'a>(tree: &Tree<'a>) -> Option<&'a str> {
@@ -29,7 +30,7 @@ fn find<'a>(tree: &Tree<'a>) -> Option<&'a str> {
     }
 }
 
-fn find_lost<'a>(tree: &Tree<'a>, after: &Tree<'_>) -> Option<&'a str> {
+fn find_lost<'a>(tree: &Tree<'a>, after: &Tree<'_>, stored: &mut Counts) -> Option<&'a str> {
     match (tree, after) {
         (Tree::Map(entries), Tree::Map(after)) => {
             let (mut names, kept) = (repeated(entries).into_iter(), repeated(after));
@@ -38,16 +39,17 @@ fn find_lost<'a>(tree: &Tree<'a>, after: &Tree<'_>) -> Option<&'a str> {
             let mut entries = entries.iter().rev();
             (names.find(|name| kept.binary_search(name).is_err())).or_else(|| {
                 entries.find_map(|(key, value)| match after.remove(&of_key(key)) {
-                    Some(after) => find_lost(value, after),
+                    Some(after) => find_lost(value, after, stored),
+                    None if stored.take(Digest::default().of_entry(key, value)) => None,
                     None => find(value),
                 })
             })
         }
         (Tree::List(elements), Tree::List(after)) if elements.len() == after.len() => {
             let mut pairs = elements.iter().zip(after);
-            pairs.find_map(|(element, after)| find_lost(element, after))
+            pairs.find_map(|(element, after)| find_lost(element, after, stored))
         }
-        (Tree::Variant(_, content), Tree::Variant(_, after)) => find_lost(content, after),
+        (Tree::Variant(_, content), Tree::Variant(_, after)) => find_lost(content, after, stored),
         _ => find(tree),
     }
 }
