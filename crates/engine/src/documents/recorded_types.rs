@@ -95,6 +95,14 @@ impl RecordedTypes {
         later.map(|one| &one.contents)
     }
 
+    /// Returns the record as it was before `ty`, with the present marks.
+    #[must_use]
+    pub fn before(&self, ty: &DocumentType) -> Self {
+        let mut earlier = self.clone();
+        (earlier.entries).truncate(self.position(ty).unwrap_or(usize::MAX));
+        earlier
+    }
+
     /// Whether no type was recorded after `ty`.
     pub fn is_latest(&self, ty: &DocumentType) -> bool {
         let latest = self.entries.last();

@@ -69,9 +69,9 @@ struct Road {
 }
 
 releases! {
-    Tel { tel: Option<String> }
+    Tel { pub tel: Option<String> }
     #[index(tel)] IndexedTel { tel: Option<String> }
-    Phone { phone: Option<String> }
+    Phone { pub phone: Option<String> }
     AliasedPhone { #[serde(alias = "tel")] phone: Option<String> }
     PhoneAndTel { phone: Option<String>, tel: Option<String> }
     AtHome { tel: Option<String>, home: Option<Road> }

@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use bonsaidb_core::connection::{Connection, StorageConnection};
-use bonsaidb_core::find::UpdateFields;
+use bonsaidb_core::find::{Findable, UpdateFields};
 use bonsaidb_core::schema::{Schema, SerializedCollection};
 use bonsaidb_core::transaction::Transact;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
-use bonsaidb_local::{Error, IncrementalBackups, RestoreOptions, Storage};
+use bonsaidb_local::{Database, Error, IncrementalBackups, RestoreOptions, Storage};
 use tempfile::TempDir;
 
 use super::new_expiry::{Before, ByFunction};
@@ -112,4 +112,44 @@ fn an_earlier_state_holds_the_types_that_were_released_since() {
             .database::<Phone>("old")
             .is_ok()
     );
+}
+
+/// Regression: the restore succeeded, and the program read the values under the former name as absent.
+#[test]
+fn an_earlier_state_is_refused_if_it_has_a_name_whose_alias_has_gone() {
+    let [folder, backups] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let repository = |storage: &_| IncrementalBackups::new(storage, backups.path().to_owned());
+    let last = |db: &Database| db.last_transaction_id().unwrap().unwrap();
+    let storage = open::<Tel>(folder.path());
+    let db = storage.create_database::<Tel>("work", false).unwrap();
+    repository(&storage).add().unwrap();
+    Tel::default().push_into(&db).unwrap();
+    let without_a_value = last(&db);
+    Tel::update_fields(&1, &db, |one| one.tel.set("112")).unwrap();
+    let before = last(&db);
+    storage.close().unwrap();
+
+    let storage = open::<AliasedPhone>(folder.path());
+    let db = storage.database::<AliasedPhone>("work").unwrap();
+    AliasedPhone::migrate(&db).run().unwrap();
+    let after = last(&db);
+    storage.close().unwrap();
+
+    let storage = open::<Phone>(folder.path());
+    let db = storage.database::<Phone>("work").unwrap();
+    Phone::default().push_into(&db).unwrap();
+    let repository = repository(&storage);
+    repository.add().unwrap();
+    let refusal = repository
+        .restore_until("work", before, "copy")
+        .unwrap_err();
+    let text = refusal.to_string();
+    assert!(matches!(refusal, Error::IncompatibleType { .. }), "{text}");
+    assert!(text.contains("#[serde(alias = \"tel\")]"), "{text}");
+    for (transaction, name, count) in [(without_a_value, "first", 0), (after, "copy", 1)] {
+        repository.restore_until("work", transaction, name).unwrap();
+        let db = storage.database::<Phone>(name).unwrap();
+        let found = Phone::find(&db).filter(|one| one.phone.eq("112"));
+        assert_eq!(found.count().unwrap(), count);
+    }
 }

@@ -8,6 +8,7 @@
 
 mod expiry;
 mod fields;
+mod former_names;
 mod indexes;
 mod opening;
 mod removed;
@@ -21,6 +22,7 @@ use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
 use bonsaidb_core::internal::value::types::{DocumentType, Type};
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 
+pub use self::former_names::FormerNames;
 pub(crate) use self::opening::{at_opening, log};
 use super::stored_schema::{IndexIdentity, StoredCollection, StoredSchema};
 use crate::documents::ComputedFields;

@@ -253,7 +253,8 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// transaction since the previous one. [Add](Self::add) a backup first to reach newer transactions.
     ///
     /// Documents that were changed after that transaction come back with revision number 0. The check of types assumes
-    /// that every recorded type has written documents.
+    /// that every recorded type has written documents. If this program has opened the database, the restore is refused
+    /// only for a document with a value under a former name, whose `alias` the program has dropped since.
     ///
     /// A `KeyTransaction` together with documents counts as two transactions, and the state after the second one has
     /// both changes. Other key-value changes enter the history when they are written to disk, which depends on the

@@ -11,7 +11,7 @@ use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction, SetCommand, Timestamp};
 use bonsaidb_core::schema::{Collection, CollectionName, Schematic};
 use bonsaidb_core::transaction::{Operation, Transaction};
-use bonsaidb_engine::catalog::comparison::{compare_collection, refuse};
+use bonsaidb_engine::catalog::comparison::{FormerNames, compare_collection, refuse};
 use bonsaidb_engine::catalog::stored_schema::StoredCollection;
 use bonsaidb_engine::documents::RecordedTypes;
 use bonsaidb_engine::tables::split_row_key;
@@ -56,6 +56,10 @@ pub struct RestoreWriter<'a> {
     batch_bytes: usize,
     /// The types in the backup of the present database or shard, by encoded collection name.
     types: BTreeMap<String, RecordedTypes>,
+    /// Whether some documents are from an earlier time than those types.
+    has_earlier_documents: bool,
+    /// The names that such documents of the last collection must not have.
+    former_names: FormerNames,
     /// The pending batch.
     documents: Transaction,
     keys: KeyTransaction,
@@ -87,6 +91,8 @@ impl<'a> RestoreWriter<'a> {
             options,
             batch_bytes: BATCH_BYTES.min(memory_bytes / 16),
             types: BTreeMap::new(),
+            has_earlier_documents: false,
+            former_names: FormerNames::default(),
             documents: Transaction::new(),
             keys: KeyTransaction::new(),
             restored: Restored::default(),
@@ -180,6 +186,7 @@ impl<'a> RestoreWriter<'a> {
         if has_earlier_documents {
             self.types.values_mut().for_each(RecordedTypes::hold_all);
         }
+        self.has_earlier_documents = has_earlier_documents;
         self.last_collection = None;
     }
 
@@ -196,8 +203,12 @@ impl<'a> RestoreWriter<'a> {
         };
         stored.types.hold_some();
         let mut changes = Vec::new();
+        self.former_names = FormerNames::default();
         if let Ok(definition) = self.schematic.collection(collection) {
             compare_collection(&stored, definition, &mut changes);
+            if self.has_earlier_documents {
+                self.former_names = FormerNames::new(&stored.types, definition);
+            }
         }
         refuse(self.name, &changes)?;
         // A batch may have the documents of several shards.
@@ -225,6 +236,11 @@ impl<'a> RestoreWriter<'a> {
             self.restored
                 .payers
                 .insert(self.documents.operations.len(), payer);
+        }
+        if self.has_earlier_documents
+            && let Ok(definition) = self.schematic.collection(collection)
+        {
+            self.former_names.check(self.name, definition, &contents)?;
         }
         let bytes = id.len() + contents.len();
         let insertion = Operation::insert(collection.clone(), Some(id), contents);
