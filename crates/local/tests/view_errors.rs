@@ -58,6 +58,21 @@ fn a_map_error_names_the_view_and_the_document() {
 }
 
 #[test]
+fn the_error_of_an_index_blames_no_map_function() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "tags")]
+    #[index(name, unique)]
+    struct Tag {
+        name: String,
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let db = Database::open::<Tag>(StorageConfiguration::new(folder.path())).unwrap();
+    let error = db.collection::<Tag>().push_bytes(vec![7]).unwrap_err();
+    let expected = "the index `private.tags.by-name`, for document 1";
+    assert!(error.to_string().contains(expected), "{error}");
+}
+
+#[test]
 fn values_of_a_former_type_are_indexed_again() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = || StorageConfiguration::new(folder.path());

@@ -104,7 +104,11 @@ pub fn map(
     document: &BorrowedDocument<'_>,
 ) -> Result<Emissions> {
     let id = display::Id(&document.header.id);
-    let what = format_args!("the map function of view `{name}`, for document {id}");
+    let kind = match view.kind() {
+        ViewKind::Custom => "the map function of view",
+        ViewKind::Index | ViewKind::CountingIndex => "the index",
+    };
+    let what = format_args!("{kind} `{name}`, for document {id}");
     let mut mappings = user_code::call(what, || view.map(document))?;
     for mapping in &mut mappings {
         // A mapping belongs to the document that emitted it, whatever header it carries.
