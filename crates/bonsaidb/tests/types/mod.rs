@@ -14,4 +14,5 @@ mod renamed_collections;
 mod renamed_fields;
 mod renamed_parts;
 mod renamed_unique;
+mod renamed_variants;
 mod rows;

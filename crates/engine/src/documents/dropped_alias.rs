@@ -1,5 +1,5 @@
-//! The check of a released type that writes again. The latest release may have dropped the alias of one of its fields, and would miss
-//! the new values. Opening cannot refuse that one, since it has been accepted.
+//! The check of a released type that writes again. The latest release may have dropped the alias of one of its fields or variants,
+//! and would miss the new values. Opening cannot refuse that one, since it has been accepted.
 
 use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
@@ -11,7 +11,7 @@ use bonsaidb_core::schema::CollectionName;
 use super::RecordedTypes;
 use crate::Result;
 
-/// Fails if the latest type still has a field of `writer`, and no longer reads the name that `writer` gives it.
+/// Fails if the latest type still has a field or variant of `writer`, and ignores the name that `writer` gives it.
 pub(super) fn check(
     collection: &CollectionName,
     types: &RecordedTypes,
@@ -22,8 +22,8 @@ pub(super) fn check(
         return Ok(());
     };
     let reason = format!(
-        "a later release has renamed the field `{old}` of `{collection}` to `{field}` and dropped \
-         its alias, so it would miss what this program writes: use a release that has \
+        "a later release has renamed `{old}` of `{collection}` to `{field}` and dropped its \
+         alias, so it would miss what this program writes: use a release that has \
          `#[serde(alias = \"{old}\")]`. To undo the rename, give `{old}` the new name as an alias, \
          and keep that"
     );
@@ -38,14 +38,12 @@ pub(super) fn check(
     Err(core::Error::NewerDocument(Box::new(refusal)).into())
 }
 
-/// Returns the path of such a field in the last of the `later` types, and its name in `writer`.
+/// Returns the path of such a part in the last of the `later` types, and its name in `writer`.
 fn find(writer: &Type, later: &[&Type]) -> Option<(String, String)> {
     let mut renames = Vec::new();
     for pair in later.windows(2) {
         for difference in compare(writer, pair[0]) {
-            if matches!(difference.change, Change::FieldRenamed(_))
-                && !renames.contains(&difference)
-            {
+            if difference.former().is_some() && !renames.contains(&difference) {
                 renames.push(difference);
             }
         }
@@ -54,31 +52,24 @@ fn find(writer: &Type, later: &[&Type]) -> Option<(String, String)> {
     }
     let missed = compare(writer, later.last()?);
     renames.iter().find_map(|rename| {
-        let Change::FieldRenamed(old) = &rename.change else {
-            return None;
-        };
-        let former = with_name(&rename.path, old)?;
-        let is_missed = missed
-            .iter()
-            .any(|one| one.is_removal() && one.path == former);
+        let (old, former) = rename.former()?;
+        let is_missed = (missed.iter()).any(|one| is_ignored(one) && one.path == former);
         is_missed.then(|| (rename.field(), old.to_string()))
     })
 }
 
-/// Gives a path the names of the next type, whose differences list outer fields first. Returns whether that type has the field.
+/// Gives a path the names of the next type, whose differences list outer fields first. Returns whether that type has the part.
 fn follow(path: &mut [Step], differences: &[Difference]) -> bool {
     for difference in differences {
-        if let Change::FieldRenamed(old) = &difference.change
-            && with_name(&difference.path, old).is_some_and(|former| path.starts_with(&former))
-        {
+        if (difference.former()).is_some_and(|(_, former)| path.starts_with(&former)) {
             path[..difference.path.len()].clone_from_slice(&difference.path);
         }
     }
-    let removes = |one: &Difference| one.is_removal() && path.starts_with(&one.path);
+    let removes = |one: &Difference| is_ignored(one) && path.starts_with(&one.path);
     !differences.iter().any(removes)
 }
 
-/// Returns the path of another field of the same struct.
-fn with_name(path: &[Step], name: &str) -> Option<Vec<Step>> {
-    Some([path.split_last()?.1, &[Step::Field(name.to_owned().into())]].concat())
+/// Whether the reader lacks a field or variant, and gives no error for it.
+fn is_ignored(difference: &Difference) -> bool {
+    difference.is_removal() || difference.change == Change::VariantCaptured
 }

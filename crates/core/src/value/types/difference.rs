@@ -80,6 +80,24 @@ impl Difference {
         matches!(self.change, Change::FieldRemoved | Change::FieldReplaced(_))
     }
 
+    /// Returns the writer's name of a field or variant that the reader has as an alias, and the path that ends with that name.
+    pub fn former(&self) -> Option<(&Name, Vec<Step>)> {
+        let (Change::FieldRenamed(old) | Change::VariantRenamed(old)) = &self.change else {
+            return None;
+        };
+        let (last, parent) = self.path.split_last()?;
+        let last = match last {
+            Step::Field(_) => Step::Field(old.clone()),
+            Step::Flattened { position, .. } => Step::Flattened {
+                position: *position,
+                variant: Some(old.clone()),
+                name: Some(old.clone()),
+            },
+            _ => Step::Variant(old.clone()),
+        };
+        Some((old, [parent, &[last]].concat()))
+    }
+
     /// Returns the names on the path, joined by points, as `removed` takes them: `items.price`.
     pub fn field(&self) -> String {
         let names = self.path.iter().filter_map(|step| match step {

@@ -52,6 +52,7 @@ pub(super) fn compare(
         for earlier in pair.earlier_differences() {
             let change = match &earlier.change {
                 Change::FieldRenamed(old) => pair.dropped_alias(&earlier, old, &differences),
+                Change::VariantRenamed(_) => pair.dropped_variant_alias(&earlier, &differences),
                 _ => pair.reused_name(&earlier, &differences),
             };
             change.into_iter().for_each(&mut add);
@@ -294,6 +295,24 @@ impl Pair<'_> {
              another field now, give it another name"
         );
         Some(self.change(Kind::FieldRenamed, Refused, text).at(&former))
+    }
+
+    /// Refuses a variant that the release before read from its former name, which the program takes for serde's `other`.
+    fn dropped_variant_alias(
+        &self,
+        renamed: &Difference,
+        differences: &[Difference],
+    ) -> Option<SchemaChange> {
+        let (old, former) = renamed.former()?;
+        let is_captured = |one: &&Difference| one.change == Change::VariantCaptured;
+        let captured = (differences.iter().filter(is_captured)).find(|one| one.path == former)?;
+        let text = format!(
+            "documents may have the variant `{}` under its former name, which would be read as \
+             serde's `other`. Keep `#[serde(alias = \"{old}\")]` on it until `migrate` has run",
+            renamed.field()
+        );
+        let change = self.change(Kind::VariantRemoved, Refused, text);
+        Some(change.at(&captured.field()))
     }
 }
 
