@@ -5,6 +5,7 @@ use std::io;
 
 use serde::de::value::Error as Standard;
 
+use crate::duplicates;
 use crate::fault::{Fault, Identify, Part, Request};
 
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
@@ -200,6 +201,7 @@ impl serde::de::Error for Error {
     }
 
     fn duplicate_field(field: &'static str) -> Self {
+        duplicates::record(field);
         Self::new(&Standard::duplicate_field(field)).because(Fault::DuplicateField(field))
     }
 

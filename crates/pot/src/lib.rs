@@ -22,6 +22,7 @@ mod atom;
 mod byte_pairs;
 mod de;
 mod dictionary;
+mod duplicates;
 mod erased;
 mod error;
 mod fault;
@@ -41,6 +42,7 @@ use serde::{Deserialize, Serialize};
 #[doc(hidden)]
 pub use self::de::transparent;
 pub use self::dictionary::{Dictionary, Unstripped};
+pub use self::duplicates::find_duplicate;
 pub use self::erased::{Input, Output};
 pub use self::error::Error;
 use self::error::Result;

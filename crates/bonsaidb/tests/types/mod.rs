@@ -10,6 +10,7 @@ mod opaque_parts;
 mod other_callers;
 mod other_structs;
 mod programs;
+mod read_back;
 mod renamed_collections;
 mod renamed_fields;
 mod renamed_parts;

@@ -2,6 +2,7 @@
 //!
 //! The locations of a type form a graph, in which a recursive type refers back to an earlier location. So a difference holds at every depth.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ pub(crate) struct Cause {
     /// The path of the field or variant.
     pub field: String,
     /// The end of a sentence about it.
-    pub text: &'static str,
+    pub text: Cow<'static, str>,
 }
 
 impl Cause {

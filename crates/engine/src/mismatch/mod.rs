@@ -148,11 +148,7 @@ impl Mismatch {
                     .filter_map(|one| self.locations.find(&one.path)),
             );
         }
-        // In a flattened type, a constant uuid or time counts as computed too. That must not refuse every earlier version.
-        let is_flattened = |step: &Step| matches!(step, Step::Flattened { .. });
-        let mut computed = caller.contents.computed_fields();
-        computed.retain(|one| own.version == caller.version || !one.path.iter().any(is_flattened));
-        for difference in computed {
+        for difference in caller.contents.computed_fields() {
             if let Some((location, field)) = self.find_field(&difference.path)
                 && !filled.contains(&field)
             {
@@ -359,6 +355,10 @@ fn cause(difference: &Difference, text: &'static str) -> Arc<Cause> {
     if field.len() > Cause::FIELD_BYTES_MAX {
         field = String::from_utf8_lossy(&field.as_bytes()[..Cause::FIELD_BYTES_MAX]).into_owned();
     }
+    let text = match &difference.change {
+        Change::FieldRenamedByWriter(name) => format!("{text}, `{name:.100}`").into(),
+        _ => text.into(),
+    };
     Arc::new(Cause { field, text })
 }
 

@@ -137,7 +137,7 @@ impl Walk<'_> {
         let left = self.steps.checked_sub(1 + entries);
         self.steps = left.ok_or_else(|| Cause {
             field: String::new(),
-            text: AMBIGUOUS,
+            text: AMBIGUOUS.into(),
         })?;
         Ok(())
     }

@@ -110,8 +110,7 @@ impl<'a> Rewriter<'a> {
             let text = "a database converts versions only with `#[derive(Collection)]`";
             return Err(core::Error::unsupported(text).into());
         }
-        let before = || Some(stored.to_vec());
-        check_read_back(self.context, self.collection, &kept.contents, &before, true)?;
+        check_read_back(self.context, self.collection, &kept.contents, true)?;
         for field in kept.unknown {
             if unknown.len() < UNKNOWN_MAX {
                 unknown.insert(field.path);
