@@ -174,6 +174,28 @@ fn a_key_that_is_an_alias_does_not_turn_a_flattened_option_into_none() {
 }
 
 #[test]
+fn a_key_of_another_type_before_its_field_does_not_turn_a_flattened_option_into_none() {
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    struct Contact {
+        phone: u32,
+    }
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "people")]
+    struct Person {
+        #[serde(flatten)]
+        extra: BTreeMap<String, Value>,
+        #[serde(flatten)]
+        contact: Option<Contact>,
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let extra = [("phone".to_owned(), json!("none"))].into();
+    let contact = Some(Contact { phone: 1 });
+    let pushed = Person { extra, contact }.push_into(&open::<Person>(&folder));
+    let refusal = pushed.unwrap_err().to_string();
+    assert!(refusal.contains("`phone` twice"), "{refusal}");
+}
+
+#[test]
 fn an_untagged_variant_may_have_both_names_of_an_earlier_one() {
     #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
     #[serde(untagged)]
@@ -315,7 +337,7 @@ fn a_key_that_another_field_reads_does_not_make_a_document_unreadable() {
         pushed.map_err(|failed| failed.error.to_string())
     };
     push("town").unwrap();
-    for (key, cause) in [("tel", "`phone` twice"), ("age", "expected u32")] {
+    for (key, cause) in [("tel", "duplicate field `phone`"), ("age", "expected u32")] {
         let refusal = push(key).unwrap_err();
         assert!(refusal.contains(cause), "{refusal}");
     }

@@ -172,9 +172,9 @@ pub enum Error {
     },
     /// No incremental backup has the state of a database after a transaction.
     #[error(
-        "no backup has database `{database}` as it was after transaction {transaction}: the \
-         transaction is not backed up yet, history was disabled then, or the backup is damaged or \
-         was removed"
+        "no backup has database `{database}` as it was after transaction {transaction}: the name \
+         is misspelt, the transaction is not backed up yet, history was disabled then, or the \
+         backup is damaged or was removed"
     )]
     StateNotInBackups {
         /// The database.

@@ -472,7 +472,7 @@ impl<'a> CollectionPlanner<'a> {
         stored: Option<&[u8]>,
     ) -> Result<OperationResult> {
         if self.collection.has_hidden_names && !self.is_restore {
-            self.check_names(contents)?;
+            self.check_names(plan, &id, contents, stored)?;
         }
         self.hold_type(plan)?;
         let filled = match &self.collection.fill {

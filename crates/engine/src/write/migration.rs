@@ -22,7 +22,7 @@ use bonsaidb_store::{Plan, Read, Snapshot};
 
 use super::Writer;
 use super::collection::CollectionPlanner;
-use super::read_back::check_read_back;
+use super::read_back::ReadBack;
 use super::transaction::TransactionPlanner;
 use crate::context::Context;
 use crate::documents::{Collection, Documents, Fill, List, RecordedTypes, Release, packed};
@@ -110,7 +110,13 @@ impl<'a> Rewriter<'a> {
             let text = "a database converts versions only with `#[derive(Collection)]`";
             return Err(core::Error::unsupported(text).into());
         }
-        check_read_back(self.context, self.collection, &kept.contents, true)?;
+        let read_back = ReadBack {
+            context: self.context,
+            collection: self.collection,
+            writer: Some(own),
+            contents: &kept.contents,
+        };
+        read_back.check(&|| Some(stored.to_vec()))?;
         for field in kept.unknown {
             if unknown.len() < UNKNOWN_MAX {
                 unknown.insert(field.path);

@@ -194,6 +194,19 @@ fn an_alias_does_not_give_way_to_a_new_field_before_migrate() {
     expect(&changes::<PhoneAndTel>(&folder), &[]);
 }
 
+/// Regression: the release that added the alias was advised to erase the values.
+#[test]
+fn a_forgotten_alias_may_follow_in_the_next_release() {
+    releases! {
+        Title { title: String }
+        Subject { subject: String }
+        Aliased { #[serde(alias = "title")] subject: String }
+    }
+    let folder = written_by::<Title>();
+    drop(open::<Subject>(&folder).unwrap());
+    expect(&changes::<Aliased>(&folder), &[]);
+}
+
 #[test]
 fn a_rename_is_refused_although_its_struct_has_grown() {
     let refused = [("address", Kind::FieldRenamed, Refused)];

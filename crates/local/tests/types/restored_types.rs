@@ -11,7 +11,7 @@ use bonsaidb_local::{Database, Error, IncrementalBackups, RestoreOptions, Storag
 use tempfile::TempDir;
 
 use super::new_expiry::{Before, ByFunction};
-use super::opening::{AliasedPhone, Nothing, Phone, Release, Tel};
+use super::opening::{AliasedPhone, Nothing, OtherPhone, Phone, Release, Tel};
 
 fn open<S: Schema>(folder: &Path) -> Storage {
     let configuration = StorageConfiguration::new(folder).keep_history(true);
@@ -152,4 +152,28 @@ fn an_earlier_state_is_refused_if_it_has_a_name_whose_alias_has_gone() {
         let found = Phone::find(&db).filter(|one| one.phone.eq("112"));
         assert_eq!(found.count().unwrap(), count);
     }
+}
+
+#[test]
+fn an_earlier_state_may_have_a_field_that_was_erased_since() {
+    let [folder, backups] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let repository = |storage: &_| IncrementalBackups::new(storage, backups.path().to_owned());
+    let storage = open::<Tel>(folder.path());
+    let db = storage.create_database::<Tel>("work", false).unwrap();
+    repository(&storage).add().unwrap();
+    let tel = Some("112".to_owned());
+    Tel { tel }.push_into(&db).unwrap();
+    let before = db.last_transaction_id().unwrap().unwrap();
+    storage.close().unwrap();
+
+    let storage = open::<OtherPhone>(folder.path());
+    let db = storage.database::<OtherPhone>("work").unwrap();
+    OtherPhone::migrate(&db).run().unwrap();
+    storage.close().unwrap();
+
+    let storage = open::<Phone>(folder.path());
+    storage.database::<Phone>("work").unwrap();
+    let repository = repository(&storage);
+    repository.add().unwrap();
+    repository.restore_until("work", before, "copy").unwrap();
 }

@@ -20,6 +20,7 @@ mod order;
 mod paths;
 mod probe;
 mod projection;
+mod repeated_names;
 
 use std::collections::HashSet;
 
@@ -29,6 +30,7 @@ use self::hidden_variants::Reader;
 use self::merge::{Inputs, Style};
 pub use self::order::{is_same, may_reorder};
 pub use self::paths::{describes, has_hidden_names, hides, nearest};
+pub use self::repeated_names::{lost_repeated_name, repeated_name};
 use crate::Result;
 use crate::catalog::versions;
 use crate::expr::evaluate::{Before, Edited};

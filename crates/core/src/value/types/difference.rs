@@ -27,6 +27,7 @@ pub enum Step {
         /// The variant of the enum.
         variant: Option<Name>,
         /// Its name in a path: the one under which its fields are stored, if any. The merge does not know the variant.
+        /// A path that ends at a variant has its tag too: `kind.Card`.
         name: Option<Name>,
     },
     /// A position in a tuple.
@@ -88,11 +89,18 @@ impl Difference {
         let (last, parent) = self.path.split_last()?;
         let last = match last {
             Step::Field(_) => Step::Field(old.clone()),
-            Step::Flattened { position, .. } => Step::Flattened {
-                position: *position,
-                variant: Some(old.clone()),
-                name: Some(old.clone()),
-            },
+            Step::Flattened {
+                position,
+                variant,
+                name,
+            } => {
+                let tag = name.as_ref()?.strip_suffix(variant.as_deref()?)?;
+                Step::Flattened {
+                    position: *position,
+                    variant: Some(old.clone()),
+                    name: Some(format!("{tag}{old}").into()),
+                }
+            }
             _ => Step::Variant(old.clone()),
         };
         Some((old, [parent, &[last]].concat()))

@@ -87,6 +87,9 @@ pub(super) fn add_step(path: &mut Vec<Step>, depth: usize, position: usize, ty: 
         ([], _) => {}
         ([Step::Variant(variant), below @ ..], Type::Enum(one)) => {
             let name = match (&one.tagging, below) {
+                (Tagging::Internal(tag) | Tagging::Adjacent(tag, _), []) => {
+                    Some(format!("{tag}.{variant}").into())
+                }
                 (Tagging::External, _) | (_, []) => Some(variant.clone()),
                 (Tagging::Adjacent(_, content), _) => Some(content.clone()),
                 (Tagging::Internal(_) | Tagging::Untagged, _) => None,

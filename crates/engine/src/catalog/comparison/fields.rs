@@ -52,7 +52,6 @@ pub(super) fn compare(
         for earlier in pair.earlier_differences() {
             let change = match &earlier.change {
                 Change::FieldRenamed(old) => pair.dropped_alias(&earlier, old, &differences),
-                Change::VariantRenamed(_) => pair.dropped_variant_alias(&earlier, &differences),
                 _ => pair.reused_name(&earlier, &differences),
             };
             change.into_iter().for_each(&mut add);
@@ -130,6 +129,8 @@ impl Pair<'_> {
                 _ => None,
             })
         };
+        let is_captured_beside =
+            |one: &Difference| one.change == Change::VariantCaptured && is_beside(one, difference);
         let (kind, consequence, text) = match &difference.change {
             Change::FieldRemoved | Change::FieldReplaced(_) => match self.since_both(difference) {
                 Some((ty, later)) => self.removal(ty, &later, &field)?,
@@ -148,6 +149,22 @@ impl Pair<'_> {
                 );
                 (Kind::FieldRenamed, Unreadable, text)
             }
+            Change::VariantCaptured
+                if !self.is_rollback()
+                    && !self.is_erased(&field)
+                    && self.may_be_renamed(difference, all) =>
+            {
+                let text = format!(
+                    "the variant `{field}` is gone, and would be read as serde's `other`. If \
+                     another has replaced it, add to that `#[serde(alias = \"{}\")]`, and keep it \
+                     until `migrate` has run. Otherwise add \
+                     `#[collection(removed = [\"{field}\"])]`",
+                    field.rsplit('.').next().unwrap_or(&field)
+                );
+                (Kind::VariantRemoved, Refused, text)
+            }
+            // Such documents can be read, which the captured variant reports.
+            Change::VariantRenamedByWriter(_) if all.iter().any(is_captured_beside) => return None,
             _ => {
                 let (kind, consequence, mut text) = other_change(difference, &field)?;
                 if self.is_rollback() {
@@ -242,13 +259,18 @@ impl Pair<'_> {
         })
     }
 
-    /// Returns the differences between the held type and the release before the program's, if that is a later one.
-    fn earlier_differences(&self) -> Vec<Difference> {
+    /// Iterates over the types of the held one's version that were recorded after it, and before the program's.
+    fn releases_between(&self) -> impl Iterator<Item = &Arc<DocumentType>> {
         let end = self.types.position(self.reader).unwrap_or(usize::MAX);
         let start = self.types.position(self.held).map_or(end, |held| held + 1);
         let between = self.types.all().take(end).skip(start);
-        let before = between.filter(|one| one.version == self.held.version);
-        before.last().map_or_else(Vec::new, |before| {
+        between.filter(|one| one.version == self.held.version)
+    }
+
+    /// Returns the differences between the held type and the release before the program's, if that is a later one.
+    fn earlier_differences(&self) -> Vec<Difference> {
+        let before = self.releases_between().last();
+        before.map_or_else(Vec::new, |before| {
             types::compare(&self.held.contents, &before.contents)
         })
     }
@@ -256,7 +278,10 @@ impl Pair<'_> {
     /// Reports a field that the release before has removed, and the program has again.
     fn reused_name(&self, gone: &Difference, differences: &[Difference]) -> Option<SchemaChange> {
         let is_still_gone = |one: &Difference| one.is_removal() && gone.path.starts_with(&one.path);
-        if !gone.is_removal() || differences.iter().any(is_still_gone) {
+        // The release before has only forgotten the alias.
+        let is_alias = |one: &Difference| one.former().is_some_and(|old| old.1 == gone.path);
+        let is_expected = |one| is_still_gone(one) || is_alias(one);
+        if !gone.is_removal() || differences.iter().any(is_expected) {
             return None;
         }
         let field = gone.field();
@@ -297,22 +322,24 @@ impl Pair<'_> {
         Some(self.change(Kind::FieldRenamed, Refused, text).at(&former))
     }
 
-    /// Refuses a variant that the release before read from its former name, which the program takes for serde's `other`.
-    fn dropped_variant_alias(
-        &self,
-        renamed: &Difference,
-        differences: &[Difference],
-    ) -> Option<SchemaChange> {
-        let (old, former) = renamed.former()?;
-        let is_captured = |one: &&Difference| one.change == Change::VariantCaptured;
-        let captured = (differences.iter().filter(is_captured)).find(|one| one.path == former)?;
-        let text = format!(
-            "documents may have the variant `{}` under its former name, which would be read as \
-             serde's `other`. Keep `#[serde(alias = \"{old}\")]` on it until `migrate` has run",
-            renamed.field()
-        );
-        let change = self.change(Kind::VariantRemoved, Refused, text);
-        Some(change.at(&captured.field()))
+    /// Whether a variant that serde's `other` captures may still exist under another name: a release had it as an alias, or a new
+    /// variant has come when it went.
+    fn may_be_renamed(&self, gone: &Difference, all: &[Difference]) -> bool {
+        let is_added = |one: &&Difference| one.change == Change::VariantAdded;
+        let added = all.iter().filter(is_added);
+        let mut new = added.filter(|one| is_beside(one, gone)).collect_vec();
+        for release in self.releases_between() {
+            let differences = types::compare(&self.held.contents, &release.contents);
+            let is_alias = |one: &&Difference| one.former().is_some_and(|old| old.1 == gone.path);
+            if let Some(renamed) = differences.iter().find(is_alias) {
+                if follow(&self.reader.contents, &renamed.path).is_some() {
+                    return true;
+                }
+            } else if differences.iter().all(|one| one.path != gone.path) {
+                new.retain(|one| !differences.contains(one));
+            }
+        }
+        !new.is_empty()
     }
 }
 
@@ -380,6 +407,12 @@ fn rolled_back(change: &Change, field: &str) -> Option<String> {
     Some(format!(
         "a newer program {what} `{field}`, so some of its documents may be unreadable for this one"
     ))
+}
+
+/// Whether two differences are about members of one struct or enum.
+fn is_beside(one: &Difference, other: &Difference) -> bool {
+    let [one, other] = [one, other].map(|difference| Some(difference.path.split_last()?.1));
+    one == other
 }
 
 fn writes(parent: &Struct, name: &str) -> bool {

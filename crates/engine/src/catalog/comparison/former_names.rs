@@ -22,7 +22,12 @@ impl FormerNames {
         let mut changes = Vec::new();
         let earlier = types.before(definition.document_type());
         fields::compare(&earlier, definition, &mut changes);
-        changes.retain(|change| change.consequence == Consequence::Refused);
+        // A field that a release has erased was not renamed.
+        let erased = types.all().flat_map(|ty| &ty.removed).collect_vec();
+        let is_erased = |field: &String| erased.iter().any(|path| *path == field);
+        changes.retain(|change| {
+            change.consequence == Consequence::Refused && !change.field.iter().any(is_erased)
+        });
         Self(changes)
     }
 

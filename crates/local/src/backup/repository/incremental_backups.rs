@@ -254,7 +254,8 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     ///
     /// Documents that were changed after that transaction come back with revision number 0. The check of types assumes
     /// that every recorded type has written documents. If this program has opened the database, the restore is refused
-    /// only for a document with a value under a former name, whose `alias` the program has dropped since.
+    /// only for a document with a value under a name that may have been renamed since, and has no `alias` any more. That
+    /// also holds for the outdated documents in the backup of a damaged database.
     ///
     /// A `KeyTransaction` together with documents counts as two transactions, and the state after the second one has
     /// both changes. Other key-value changes enter the history when they are written to disk, which depends on the
