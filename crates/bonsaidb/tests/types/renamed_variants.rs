@@ -95,6 +95,7 @@ macro_rules! releases {
                 assert_eq!(read_after::<First, Gone>(), Consequence::Warning);
                 assert_eq!(read_after::<Aliased, Gone>(), Consequence::Warning);
                 assert_eq!(read_after::<Both, Last>(), Consequence::Warning);
+                assert_eq!(read_after::<Gone, Last>(), Consequence::Warning);
             }
 
             #[test]

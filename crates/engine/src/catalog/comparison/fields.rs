@@ -335,8 +335,10 @@ impl Pair<'_> {
                 if follow(&self.reader.contents, &renamed.path).is_some() {
                     return true;
                 }
-            } else if differences.iter().all(|one| one.path != gone.path) {
-                new.retain(|one| !differences.contains(one));
+            } else {
+                // A successor was never beside it, and has been there ever since.
+                let is_gone = differences.iter().any(|one| one.path == gone.path);
+                new.retain(|one| differences.contains(one) == is_gone);
             }
         }
         !new.is_empty()
