@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{PermissionGroup, User};
-use bonsaidb_core::connection::{AsyncStorageConnection, IdentityReference, StorageConnection};
+use bonsaidb_core::connection::{
+    AsyncConnection, AsyncStorageConnection, IdentityReference, StorageConnection,
+};
 use bonsaidb_core::keyvalue::{AsyncKeyValue, KeyTransaction, KeyValue};
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
@@ -255,6 +257,19 @@ fn key_value_back_pressure_holds_no_thread_and_reports_a_failed_flush() {
         power_off_at_sync: Some(1),
         ..Faults::default()
     });
+    test.run(fill(test.notes.clone())).unwrap_err();
+}
+
+/// Regression: a flush that was refused before its admission was retried without a pause, ahead of the one that a write awaited.
+#[test]
+fn key_value_back_pressure_reports_a_refused_flush() {
+    let test = Fixture::new();
+    test.run(test.notes.compact_key_value_store()).unwrap();
+    test.disk.set_faults(Faults {
+        error_at: Some(("sync", 1)),
+        ..Faults::default()
+    });
+    test.run(Note.push_into_async(&test.notes)).unwrap_err();
     test.run(fill(test.notes.clone())).unwrap_err();
 }
 

@@ -477,9 +477,14 @@ impl Cache {
     /// Requeues a batch whose commit failed.
     pub fn on_failed(&mut self, batch: &Batch, retry_at: Instant) {
         self.in_flight = self.in_flight.saturating_sub(1);
-        self.last_flush = retry_at; // Delays the next flush.
-        self.is_failing = true;
+        self.back_off(retry_at);
         self.requeue(batch, batch.entries.len());
+    }
+
+    /// Records a failed flush. Writes need a successful one first, and the background job waits until `retry_at`.
+    pub fn back_off(&mut self, retry_at: Instant) {
+        self.last_flush = retry_at;
+        self.is_failing = true;
     }
 
     fn requeue(&mut self, batch: &Batch, entries: usize) {

@@ -64,10 +64,17 @@ impl KeyValueStore {
             return Ok(());
         }
         let store = &self.context.store;
-        let pending = store.submit(|plan| self.plan_batch(plan, ChangedEntries::new()))?;
         let mut batch = None;
-        let pending = pending.map(|planned| planned.map(|(one, _)| batch = one.admitted()));
-        let result = pending.wait();
+        let result = match store.submit(|plan| self.plan_batch(plan, ChangedEntries::new())) {
+            Ok(pending) => pending
+                .map(|planned| planned.map(|(one, _)| batch = one.admitted()))
+                .wait(),
+            Err(error) => Err(error.into()),
+        };
+        if result.is_err() && batch.is_none() {
+            // The store has refused the batch, as it does on a full disk or after a failed sync.
+            self.cache.lock().back_off(Instant::now() + RETRY_AFTER);
+        }
         self.finish_batch(batch, result.is_ok());
         result
     }

@@ -43,7 +43,7 @@ fn append(
 }
 
 /// Writes until not even one document fits.
-fn fill(workload: &mut Workload, databases: &[Database; 2], bytes: usize) {
+pub fn fill(workload: &mut Workload, databases: &[Database; 2], bytes: usize) {
     for count in [20, 20, 1, 1] {
         let error = std::iter::repeat_with(|| append(workload, databases, count, bytes))
             .find_map(Result::err);

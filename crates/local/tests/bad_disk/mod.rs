@@ -4,6 +4,7 @@ mod damage;
 mod failures;
 mod full_disk;
 mod full_disk_rules;
+mod keys;
 mod tables;
 mod two_faults;
 mod workload;
