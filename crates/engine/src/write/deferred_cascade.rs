@@ -49,9 +49,13 @@ impl Writer {
             if writes.changed > 0 {
                 writes.finish(plan)?;
             }
-            Ok(())
+            // The next batch is requested after the commit. If that fails, the sweeper pauses.
+            Ok(std::mem::take(&mut writes.has_deferred))
         });
-        pending?.wait()
+        if pending?.wait()? {
+            self.expiry_alarm.request(std::time::Duration::ZERO);
+        }
+        Ok(())
     }
 
     fn queued_names<'a>(

@@ -11,7 +11,7 @@ use bonsaidb_core::transaction::Transact;
 use bonsaidb_core::{Error, Result};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
-use bonsaidb_testkit::disk::FaultyFolder;
+use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 use serde::{Deserialize, Serialize};
 
 use super::full_disk::set_capacity;
@@ -139,5 +139,35 @@ fn expired_documents_make_room() {
     {
         assert!(start.elapsed() < Duration::from_secs(60), "{error}");
         std::thread::sleep(Duration::from_millis(100));
+    }
+}
+
+/// Regression: each batch requested the next before its commit failed, so it was retried without a pause.
+#[test]
+fn a_deferred_cascade_pauses_after_a_failed_commit() {
+    let disk = FaultyFolder::new(0);
+    let configuration = StorageConfiguration::new("simulated").on_folder(Arc::new(disk.clone()));
+    let db = Database::open::<Photos>(configuration).unwrap();
+    let album = Album { user: 1 }.insert_into(&0, &db).unwrap();
+    let photo = Photo {
+        user: 1,
+        album: 0,
+        cover_of: None,
+        until: None,
+        pixels: String::new(),
+    };
+    Photo::push_all(vec![photo; 7_000], &db).unwrap();
+    album.delete(&db).unwrap();
+    disk.set_faults(Faults {
+        full_files: Some(".log"),
+        ..Faults::default()
+    });
+    let (mut calls, start) = (0, Instant::now());
+    loop {
+        std::thread::sleep(Duration::from_secs(2));
+        if std::mem::replace(&mut calls, disk.counts().calls) == calls {
+            break;
+        }
+        assert!(start.elapsed() < Duration::from_secs(40), "{calls} calls");
     }
 }
