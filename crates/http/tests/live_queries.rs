@@ -1,5 +1,6 @@
 //! Tests of live queries, which push a new result after each change: invalidation, permissions and shared evaluation.
 
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use bonsaidb_core::admin::PermissionGroup;
@@ -9,7 +10,7 @@ use bonsaidb_core::permissions::bonsai::{
 };
 use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_http::internal::gateway::{Access, Method, respond};
+use bonsaidb_http::internal::gateway::{Access, Live, Method, Problem, respond};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
@@ -72,6 +73,35 @@ async fn changes_during_an_evaluation_are_not_missed() {
     };
     let reading = async { while total.data().await != 200 {} };
     tokio::join!(writing, reading);
+}
+
+/// Regression: the stream kept the error until the next write.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unavailable_query_is_evaluated_again_without_a_change() {
+    static IS_UNAVAILABLE: AtomicBool = AtomicBool::new(false);
+    let mut fixture = Fixture::new().await;
+    fixture.live = Live::new(
+        fixture.storage.clone(),
+        |storage, request| {
+            Box::pin(async move {
+                if IS_UNAVAILABLE.swap(false, Relaxed) {
+                    return Problem::new(503, "unavailable", "there is no leader").into();
+                }
+                respond(&storage, Access::default(), request).await
+            })
+        },
+        |_, task| drop(tokio::spawn(task)),
+    );
+    let mut total = fixture.stream(TOTAL).await;
+    assert_eq!(total.data().await, 0);
+    IS_UNAVAILABLE.store(true, Relaxed);
+    fixture.add_order(3).await;
+    let mut event = total.next().await.unwrap();
+    // A slow reader gets only the latest event.
+    if event.name == "problem" {
+        event = total.next().await.unwrap();
+    }
+    assert_eq!(event.data, 3);
 }
 
 #[tokio::test(flavor = "multi_thread")]

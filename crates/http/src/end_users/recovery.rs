@@ -43,23 +43,25 @@ impl EndUsers {
         let due = due.limit(BATCH_RECORDS).query().await;
         let due =
             due.inspect_err(|error| tracing::debug!(%error, "failed to list unresolved end users"));
+        let (mut first, mut failures) = (None, 0);
         for user in due
             .unwrap_or_default()
             .into_iter()
             .map(|entry| entry.source.id)
         {
             match self.resolve(user).await {
-                Err(problem) if problem.status == 503 => return,
+                Err(problem) if problem.status == 503 => break,
                 // A conflict means that another node was faster.
                 Err(problem) if problem.revision.is_none() => {
-                    tracing::warn!(
-                        user,
-                        error = problem.detail,
-                        "failed to resolve an end user"
-                    );
+                    first.get_or_insert((user, problem.detail));
+                    failures += 1;
                 }
                 _ => {}
             }
+        }
+        // Once, because a full disk fails the whole batch.
+        if let Some((user, error)) = first {
+            tracing::warn!(user, error, failures, "failed to resolve an end user");
         }
     }
 

@@ -2,7 +2,7 @@
 //! clients that subscribe to it.
 //!
 //! 1. Each query has at most one group that new listeners can join.
-//! 2. A change after the start of an evaluation causes another evaluation.
+//! 2. A change after the start of an evaluation causes another evaluation. So does a transient failure.
 //! 3. The task ends when no listener is left, the group is evicted, or the storage closes. That ends the listeners' streams.
 
 use std::pin::pin;
@@ -21,7 +21,7 @@ use tokio::time::sleep;
 
 use super::budget::{Reservation, too_many};
 use super::source::Source;
-use super::subscriptions::Subscriptions;
+use super::subscriptions::{POLL_INTERVAL, Subscriptions};
 use super::{DEPENDENCIES, INTERVAL, Live, QueryKey, patch};
 use crate::message::{Body, LIVE, Method, Request};
 use crate::problem::{Problem, Result};
@@ -76,6 +76,13 @@ impl Evaluation {
         }
     }
 
+    /// Whether it may succeed without a change of the data, as after an election or on a disk that has room again.
+    fn is_transient_failure(&self) -> bool {
+        self.problem
+            .as_ref()
+            .is_some_and(|problem| problem.status > 500)
+    }
+
     fn bytes(&self) -> usize {
         self.event.len()
             + size_of_val(&self.items[..])
@@ -121,6 +128,10 @@ impl Group {
     async fn follow(&self, source: &mut Source, subscriptions: Subscriptions) {
         let covered = async {
             let new = self.refresh().await;
+            if (self.latest.borrow().as_deref()).is_some_and(Evaluation::is_transient_failure) {
+                sleep(POLL_INTERVAL).await;
+                return Err(());
+            }
             let Source::Documents(documents) = source else {
                 return Ok(());
             };

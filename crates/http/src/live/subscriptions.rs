@@ -17,7 +17,7 @@ use tokio::time::sleep;
 use crate::lookup::Collection;
 
 /// The polling interval for sources without change notifications.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+pub const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The documents that the includes of a result have read, or would have if they existed.
 pub type Dependencies = Vec<(CollectionName, Filter)>;
