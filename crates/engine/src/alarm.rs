@@ -50,8 +50,9 @@ impl Alarm {
         let rest = TICK_NANOS - time.subsec_nanos() % TICK_NANOS;
         let time = time.saturating_add(Duration::new(0, rest));
         let mut state = self.state.lock();
-        if state.task.is_some() && state.due.is_none_or(|due| time < due) {
-            state.due = Some(time);
+        let is_earlier = state.due.is_none_or(|due| time < due);
+        if state.task.is_some() && (is_earlier || state.wakes_at.is_none()) {
+            state.due = Some(state.due.map_or(time, |due| due.min(time)));
             self.queue(&mut state);
         }
     }
@@ -64,8 +65,10 @@ impl Alarm {
         if state.wakes_at.is_none_or(|queued| at < queued) {
             state.wakes_at = Some(at);
             let this = Arc::downgrade(self);
-            self.jobs
-                .spawn_at(at, move || this.upgrade().map_or((), |this| this.wake(at)));
+            let job = move || this.upgrade().map_or((), |this| this.wake(at));
+            if !self.jobs.spawn_at(at, job) {
+                state.wakes_at = None; // Any later request tries again.
+            }
         }
     }
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar};
-use std::thread;
 use std::time::Instant;
+use std::{io, thread};
 
 use bonsaidb_store as store;
 
@@ -34,6 +34,8 @@ struct Pool {
     is_lifo: bool,
     state: Latch<PoolState>,
     changed: Condvar,
+    #[cfg(test)]
+    lacks_threads: AtomicBool,
 }
 
 #[derive(Default)]
@@ -84,25 +86,29 @@ impl Jobs {
         Ok(())
     }
 
-    /// Runs `job` when a thread is free, or drops it after [`stop`](Self::stop).
-    pub fn spawn(&self, job: impl FnOnce() + Send + 'static) {
-        self.spawn_at(Instant::now(), job);
+    /// Runs `job` when a thread is free. Returns false if it is dropped instead: after [`stop`](Self::stop), or because the
+    /// pool cannot start its first thread. A caller that has marked the job as queued must then clear that mark.
+    pub fn spawn(&self, job: impl FnOnce() + Send + 'static) -> bool {
+        self.spawn_at(Instant::now(), job)
     }
 
-    /// Runs `job` from `due` on, when a thread is free.
-    pub fn spawn_at(&self, due: Instant, job: impl FnOnce() + Send + 'static) {
-        self.pool.enqueue(due, Box::new(job), self.threads_max);
+    /// Like [`spawn`](Self::spawn), from `due` on.
+    pub fn spawn_at(&self, due: Instant, job: impl FnOnce() + Send + 'static) -> bool {
+        self.pool
+            .enqueue(due, Box::new(job), self.threads_max)
+            .is_some()
     }
 
-    /// Like [`spawn_at`](Self::spawn_at), unless the timer is dropped first. Returns `None` if the pool is stopping.
+    /// Like [`spawn_at`](Self::spawn_at), unless the timer is dropped first. Returns `None` in place of false.
     pub fn timer(&self, due: Instant, job: impl FnOnce() + Send + 'static) -> Option<Timer> {
         let number = self.pool.enqueue(due, Box::new(job), self.threads_max)?;
         Some(Timer(Arc::clone(&self.pool), (due, number)))
     }
 
-    /// Runs a job that may take minutes. Such jobs have one thread of their own, so that they delay no others.
-    pub fn spawn_long(&self, due: Instant, job: impl FnOnce() + Send + 'static) {
-        self.long.enqueue(due, Box::new(job), 1);
+    /// Like [`spawn_at`](Self::spawn_at), for a job that may take minutes. Such jobs have one thread of their own, so that they
+    /// delay no others.
+    pub fn spawn_long(&self, due: Instant, job: impl FnOnce() + Send + 'static) -> bool {
+        self.long.enqueue(due, Box::new(job), 1).is_some()
     }
 
     /// Whether at least `count` due jobs are queued.
@@ -127,7 +133,7 @@ impl Jobs {
 }
 
 impl Pool {
-    /// Returns the number of the job, unless the pool is stopping.
+    /// Returns the number of the job, unless it is dropped.
     fn enqueue(self: &Arc<Self>, due: Instant, job: Job, threads_max: usize) -> Option<u64> {
         let mut state = self.state.lock();
         if self.is_stopping() {
@@ -148,16 +154,15 @@ impl Pool {
                 }));
             }
         } else if state.idle == 0 && state.threads < threads_max {
-            let pool = Arc::clone(self);
-            let thread = thread::Builder::new().name(THREAD_NAME.to_owned());
-            match thread.spawn(move || pool.work()) {
-                Ok(_) => state.threads += 1,
-                // The job waits for an existing thread. Without any it is dropped, and the next query or opening does
-                // its work.
+            match self.start_thread() {
+                Ok(()) => state.threads += 1,
+                // The job waits for an existing thread. Without any it is dropped, so that nobody waits for it.
                 Err(error) => {
                     tracing::warn!(%error, "failed to spawn a background thread");
                     if state.threads == 0 {
-                        state.queue.clear();
+                        let dropped = state.queue.remove(&(due, number));
+                        drop((state, dropped)); // The job is not dropped under the lock.
+                        return None;
                     }
                 }
             }
@@ -165,6 +170,16 @@ impl Pool {
         drop(state);
         self.changed.notify_one();
         Some(number)
+    }
+
+    fn start_thread(self: &Arc<Self>) -> io::Result<()> {
+        #[cfg(test)]
+        if self.lacks_threads.load(Ordering::Relaxed) {
+            return Err(io::ErrorKind::WouldBlock.into());
+        }
+        let pool = Arc::clone(self);
+        let thread = thread::Builder::new().name(THREAD_NAME.to_owned());
+        thread.spawn(move || pool.work()).map(drop)
     }
 
     fn stop(&self) {
@@ -226,60 +241,4 @@ impl Pool {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::sync::mpsc;
-
-    use super::*;
-
-    #[test]
-    fn a_panicking_job_does_not_stop_the_others() {
-        let jobs = Jobs::new(1);
-        let (sender, receiver) = mpsc::channel();
-        jobs.spawn(|| panic!("on purpose"));
-        jobs.spawn(move || sender.send(1).unwrap());
-        assert_eq!(receiver.recv(), Ok(1));
-        jobs.stop();
-    }
-
-    #[test]
-    fn jobs_wait_until_they_are_due() {
-        let jobs = Jobs::new(1);
-        let (sender, receiver) = mpsc::channel();
-        let now = Instant::now();
-        for (place, millis) in [(3, 3_600_000), (2, 40), (1, 20), (0, 0)] {
-            let sender = sender.clone();
-            let due = now + std::time::Duration::from_millis(millis);
-            jobs.spawn_at(due, move || {
-                sender.send((place, Instant::now() >= due)).unwrap();
-            });
-        }
-        drop(sender);
-        for place in 0..3 {
-            assert_eq!(receiver.recv(), Ok((place, true)));
-        }
-        jobs.stop();
-        assert!(receiver.recv().is_err());
-    }
-
-    #[test]
-    fn stopping_waits_for_running_jobs_and_drops_the_rest() {
-        let jobs = Jobs::new(1);
-        let (started, running) = mpsc::channel();
-        let (release, held) = mpsc::channel::<()>();
-        jobs.spawn(move || {
-            started.send(()).unwrap();
-            let _ = held.recv();
-        });
-        running.recv().unwrap();
-        let (sender, receiver) = mpsc::channel();
-        jobs.spawn(move || sender.send(()).unwrap());
-        drop(release);
-        jobs.stop();
-        // The job either ran or was dropped.
-        assert!(matches!(
-            receiver.try_recv(),
-            Ok(()) | Err(mpsc::TryRecvError::Disconnected)
-        ));
-        jobs.spawn(|| panic!("never runs"));
-    }
-}
+mod tests;

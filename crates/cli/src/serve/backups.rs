@@ -65,7 +65,7 @@ impl Backups {
             let (every, keep, this_node) = (self.every, self.keep.get(), self.this_node);
             // A dedicated thread, because a blocking task would delay the exit of the process.
             let thread = thread::Builder::new().name("backup".to_owned());
-            thread.spawn(move || {
+            let spawned = thread.spawn(move || {
                 sender.send(back_up_if_due(
                     &storage,
                     &repository,
@@ -73,7 +73,10 @@ impl Backups {
                     keep,
                     this_node,
                 ))
-            })?;
+            });
+            if let Err(error) = spawned {
+                tracing::error!(%error, again_in = ?CHECK_INTERVAL, "failed to spawn the backup's thread");
+            }
             let shutdown = server.state().shutdown.begun();
             let next = async {
                 let pause = match done.await {
@@ -87,7 +90,7 @@ impl Backups {
                         );
                         CHECK_INTERVAL
                     }
-                    Err(_) => CHECK_INTERVAL, // The thread has panicked, and the panic was printed.
+                    Err(_) => CHECK_INTERVAL, // The thread has not started, or has panicked. Both were reported.
                 };
                 sleep(pause.min(CHECK_INTERVAL)).await;
             };

@@ -49,6 +49,11 @@ impl Backlog {
         self.add(0)
     }
 
+    /// Records that a round could not be queued. The next write tries again.
+    pub fn cancel_round(&self) {
+        self.has_round.store(false, SeqCst);
+    }
+
     /// Ends a round that began with so many changes. Returns whether the caller has to start the next.
     pub fn end_round(&self, changes: u64) -> bool {
         let waiting = self.waiting.lock();

@@ -214,7 +214,9 @@ impl Housekeeper {
         let this = Arc::downgrade(self);
         if let Some(due) = Instant::now().checked_add(delay) {
             let job = move || this.upgrade().as_ref().map_or((), job);
-            self.context.options.jobs.spawn_long(due, job);
+            if !self.context.options.jobs.spawn_long(due, job) {
+                self.is_scheduled.store(false, Ordering::Relaxed);
+            }
         }
     }
 

@@ -27,8 +27,8 @@ impl Housekeeper {
     }
 
     pub(super) fn start_rounds(self: &Arc<Self>, collection: CollectionName) {
-        let this = Arc::clone(self);
-        self.context.options.jobs.spawn(move || {
+        let (this, backlog) = (Arc::clone(self), self.backlogs.get(&collection));
+        let is_queued = self.context.options.jobs.spawn(move || {
             // Another thread would take the memory of a round from an allocator arena of its own.
             while this.run_round(&collection) {
                 if this.context.options.jobs.has_waiting(1) || this.context.check_open().is_err() {
@@ -36,6 +36,9 @@ impl Housekeeper {
                 }
             }
         });
+        if !is_queued && let Some(backlog) = backlog {
+            backlog.cancel_round();
+        }
     }
 
     /// Lets the indexes follow the writes so far. Returns whether the caller has to run another round.
@@ -82,10 +85,13 @@ impl Housekeeper {
             return;
         }
         let (this, jobs) = (Arc::clone(self), &self.context.options.jobs);
-        jobs.spawn_long(Instant::now(), move || {
+        let is_queued = jobs.spawn_long(Instant::now(), move || {
             let indexes = this.indexes.iter().filter(|index| index.follows_writes());
             indexes.for_each(|index| this.build(&**index));
             this.is_build_queued.store(false, Ordering::Relaxed);
         });
+        if !is_queued {
+            self.is_build_queued.store(false, Ordering::Relaxed);
+        }
     }
 }

@@ -342,7 +342,7 @@ impl Cache {
         is_first
     }
 
-    /// Unregisters a background job that has started.
+    /// Unregisters a background job that has started, or was dropped.
     pub fn unschedule(&mut self, due: Instant) {
         self.scheduled_at.retain(|at| *at != due);
     }

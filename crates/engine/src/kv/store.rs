@@ -222,13 +222,16 @@ impl KeyValueStore {
             return;
         }
         let weak = Arc::downgrade(self);
-        self.context.options.kv_flusher.spawn_at(at, move || {
+        let job = move || {
             // A closed store has flushed everything.
             if let Some(store) = weak.upgrade() {
                 store.cache.lock().unschedule(at);
                 store.run_due_work();
             }
-        });
+        };
+        if !self.context.options.kv_flusher.spawn_at(at, job) {
+            self.cache.lock().unschedule(at);
+        }
     }
 
     /// Returns the due time of the next flush.

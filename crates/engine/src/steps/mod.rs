@@ -99,7 +99,9 @@ impl Engine {
             engine.step_lock.has_job.store(false, Release);
         };
         let due = Instant::now() + POLL_INTERVAL;
-        self.options.jobs.spawn_long(due, job);
+        if !self.options.jobs.spawn_long(due, job) {
+            self.step_lock.has_job.store(false, Release);
+        }
     }
 
     fn run_pending(self: &Arc<Self>, reporter: &mut ProgressReporter<StepProgress>) -> Result<()> {

@@ -69,7 +69,8 @@ impl Subscriptions {
 
     /// Ends the subscriptions of expired tokens each second, for as long as a subscriber has a token that will expire.
     fn check_expiries(self: Arc<Self>) {
-        Arc::clone(&self.jobs).spawn_at(Instant::now() + Duration::from_secs(1), move || {
+        let (this, due) = (Arc::clone(&self), Instant::now() + Duration::from_secs(1));
+        let is_queued = this.jobs.spawn_at(due, move || {
             let subscribers = lock(&self.subscribers);
             let expiring = subscribers
                 .iter()
@@ -87,6 +88,9 @@ impl Subscriptions {
                 self.check_expiries();
             }
         });
+        if !is_queued {
+            this.is_checking_expiries.store(false, Ordering::Relaxed);
+        }
     }
 
     /// Rechecks all subscribers in the background, after a change of users, groups or roles.

@@ -128,7 +128,7 @@ impl Dispatcher {
             return;
         }
         let this = Arc::downgrade(self);
-        self.jobs.spawn_at(Instant::now() + delay, move || {
+        let is_queued = self.jobs.spawn_at(Instant::now() + delay, move || {
             let Some(this) = this.upgrade() else { return };
             let context = this.context.lock().upgrade();
             match context {
@@ -136,6 +136,9 @@ impl Dispatcher {
                 None => flag(&this).store(false, Ordering::SeqCst),
             }
         });
+        if !is_queued {
+            flag(self).store(false, Ordering::SeqCst);
+        }
     }
 
     /// Tests the recorded commits, and then runs `work`.
