@@ -125,7 +125,7 @@ impl KeyValueStore {
             long = row_key_of(namespace, key)?;
             &long
         };
-        if !matches!(command, Command::Get { delete: false }) {
+        if !command::is_read(command) {
             self.apply_back_pressure(wait)?;
         }
         let (mut cache, slot) = self.load_entry(key, wait)?;

@@ -95,7 +95,9 @@ impl KeyValueStore {
         transaction: &KeyWrite,
         wait: WaitPolicy,
     ) -> Result<Option<Vec<Output>>> {
-        self.apply_back_pressure(wait)?;
+        if !(transaction.operations.iter()).all(|one| command::is_read(&one.command)) {
+            self.apply_back_pressure(wait)?;
+        }
         let locks = self.lock_keys(transaction, wait)?;
         let Some((outputs, changes)) = locks.execute(transaction)? else {
             return Ok(None);

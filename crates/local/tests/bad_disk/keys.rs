@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{Connection, StorageConnection};
-use bonsaidb_core::keyvalue::KeyValue;
+use bonsaidb_core::keyvalue::{KeyTransaction, KeyValue};
 use bonsaidb_local::config::{Builder, KeyValuePersistence, PersistenceThreshold};
 use bonsaidb_local::{Database, Storage};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
@@ -46,6 +46,8 @@ fn writes_stop_after_a_failed_sync() {
     });
     while workload.fill(&databases, 0, 0..1, 100).is_ok() {}
     let (count, _) = count_until_refused(&databases[0]);
+    let reads = KeyTransaction::new().get("count").get("other");
+    databases[0].execute_key_transaction(reads).unwrap();
     assert_eq!(stored_count(&workload, &disk.kill()), count);
 }
 
