@@ -142,27 +142,23 @@ async fn tasks_are_cancelled_and_removed() {
     let fixture = Fixture::new(20_000).await;
     let path = fixture.folder.path().join("copy");
     let order = json!({"name": "backup", "path": path});
-    let (_, started) = fixture.send(Method::Post, "/tasks", order).await;
-    let target = format!("/tasks/{}", started["id"].as_str().unwrap());
-    assert_eq!(
-        fixture.send(Method::Delete, &target, Value::Null).await.0,
-        204
-    );
-    assert_eq!(
-        fixture.wait_for_end(&started["id"]).await["state"],
-        "cancelled"
-    );
-
-    assert_eq!(
-        fixture.send(Method::Delete, &target, Value::Null).await.0,
-        204
-    );
-    assert_eq!(
-        fixture.send(Method::Get, "/tasks", Value::Null).await.1,
-        json!([])
-    );
-    assert_eq!(
-        fixture.send(Method::Delete, &target, Value::Null).await.0,
-        404
-    );
+    let list = async || fixture.send(Method::Get, "/tasks", Value::Null).await.1;
+    // On a busy machine, a backup may be complete before its cancellation arrives.
+    for _ in 0..20 {
+        let (_, started) = fixture.send(Method::Post, "/tasks", order.clone()).await;
+        let target = format!("/tasks/{}", started["id"].as_str().unwrap());
+        let delete = async || fixture.send(Method::Delete, &target, Value::Null).await.0;
+        assert_eq!(delete().await, 204);
+        if list().await == json!([]) {
+            continue;
+        }
+        let ended = fixture.wait_for_end(&started["id"]).await;
+        assert_eq!(delete().await, 204);
+        assert_eq!(list().await, json!([]));
+        assert_eq!(delete().await, 404);
+        if ended["state"] != "done" {
+            return assert_eq!(ended["state"], "cancelled");
+        }
+    }
+    panic!("no backup was cancelled");
 }
