@@ -75,7 +75,11 @@ impl Backups {
                 ))
             });
             if let Err(error) = spawned {
-                tracing::error!(%error, again_in = ?CHECK_INTERVAL, "failed to spawn the backup's thread");
+                tracing::error!(
+                    %error,
+                    again_in = ?CHECK_INTERVAL,
+                    "failed to spawn the backup's thread"
+                );
             }
             let shutdown = server.state().shutdown.begun();
             let next = async {
