@@ -4,3 +4,4 @@ mod crashes;
 mod generic;
 mod interference;
 mod large_file;
+mod removals;

@@ -20,8 +20,16 @@ use crate::block::{Block, Boundary, damaged, id};
 use crate::extent::Extent;
 use crate::layout::FileLayout;
 
-/// The maximum number of blocks removed per transaction: 1 GiB at the default block size.
-const REMOVALS_PER_TRANSACTION: u32 = 16_384;
+/// The most blocks that one transaction removes.
+const REMOVED_BLOCKS_MAX: u32 = 16_384;
+/// The most bytes of them: half of the limit of a transaction, which has them all with `keep_history`.
+const REMOVED_BYTES_MAX: usize = 512 << 20;
+
+/// Returns the number of blocks that one transaction may remove.
+fn removals_max<Config: FileLayout>() -> u32 {
+    let blocks = u32::try_from(REMOVED_BYTES_MAX / Config::BLOCK_SIZE.max(1));
+    blocks.unwrap_or(u32::MAX).clamp(1, REMOVED_BLOCKS_MAX)
+}
 
 /// The extent of a file as it is stored.
 pub(super) struct StoredExtent {
@@ -133,11 +141,11 @@ impl<D: AsyncConnection, Config: FileLayout> StoredFile<'_, AsyncMode<D>, Config
         let (first, next) = (extent.first.number, extent.next.number);
         let (batch_limit, removed) = match from {
             Truncate::RemovingStart => (
-                first.saturating_add(REMOVALS_PER_TRANSACTION),
+                first.saturating_add(removals_max::<Config>()),
                 first..cut.number,
             ),
             Truncate::RemovingEnd => (
-                next.saturating_sub(REMOVALS_PER_TRANSACTION),
+                next.saturating_sub(removals_max::<Config>()),
                 cut.number..next,
             ),
         };
@@ -217,8 +225,8 @@ impl<D: AsyncConnection, Config: FileLayout> StoredFile<'_, AsyncMode<D>, Config
             transaction.push(Operation::delete(files.clone(), entry.header.clone()));
             if let Some(stored) = self.extent().await? {
                 let Extent { first, next, .. } = stored.extent;
-                if next.number - first.number > REMOVALS_PER_TRANSACTION {
-                    let keep = next.number - REMOVALS_PER_TRANSACTION;
+                if next.number - first.number > removals_max::<Config>() {
+                    let keep = next.number - removals_max::<Config>();
                     // If that block is missing, the rest is deleted in one transaction.
                     if let Ok(block) = self.block(keep).await {
                         let from = Truncate::RemovingEnd;

@@ -160,7 +160,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
 
     /// Deletes the file with its contents, even if it has changed since it was loaded. Files below its path stay.
     ///
-    /// A file of more than 16,384 blocks (1 GiB with the default size) is truncated first, in several transactions.
+    /// A file of more than 512 MiB in full blocks, or 16,384 blocks, is truncated first, in several transactions.
     ///
     /// # Errors
     ///
@@ -214,7 +214,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     /// Removes whole blocks while at least `new_length` bytes remain, so up to one block more may be left. A length of
     /// 0 empties the file. A file of at most `new_length` bytes is unchanged.
     ///
-    /// More than 16,384 blocks are removed in several transactions.
+    /// More than 512 MiB in full blocks, or 16,384 blocks, are removed in several transactions.
     ///
     /// # Errors
     ///
