@@ -10,6 +10,7 @@ use bonsaidb_collections::IteratorExt;
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::ViewName;
+use bonsaidb_store as store;
 
 use super::Engine;
 use crate::alarm::now;
@@ -165,7 +166,7 @@ impl Sweeper {
         loop {
             engine.check_open()?;
             match (writer.evict(collection, ids), ids) {
-                (Err(Error::Core(core::Error::LimitExceeded(_))), [id]) => {
+                (Err(error), [id]) if is_too_large(&error) => {
                     while writer.prune(collection, id)? {
                         engine.check_open()?;
                     }
@@ -185,14 +186,24 @@ impl Sweeper {
 
 /// Whether other documents may be deleted in spite of this error.
 fn is_of_document(error: &Error) -> bool {
-    matches!(error, Error::Core(_)) || error.is_damaged_data()
+    matches!(error, Error::Core(_)) || error.is_damaged_data() || is_too_large(error)
+}
+
+/// Whether a deletion exceeds the memory budget, or the size limit of a transaction.
+const fn is_too_large(error: &Error) -> bool {
+    matches!(
+        error,
+        Error::Core(core::Error::LimitExceeded(_))
+            | Error::Store(store::Error::TransactionTooLarge { .. })
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use std::time::{Instant, SystemTime};
 
-    use bonsaidb_core::schema::Collection;
+    use bonsaidb_core::schema::{Collection, Schema};
+    use bonsaidb_store::{MemoryFolder, Options, Store};
     use serde::{Deserialize, Serialize};
 
     use super::*;
@@ -221,6 +232,39 @@ mod tests {
                 assert!(Instant::now() < deadline, "the ticket is still stored");
                 std::thread::sleep(Duration::from_millis(10));
             }
+        }
+    }
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "scans")]
+    struct Scan {
+        #[references(Ticket, on_delete = cascade)]
+        ticket: u64,
+        image: String,
+    }
+
+    #[derive(Schema)]
+    #[schema(name = "desk", collections = [Ticket, Scan])]
+    struct Desk;
+
+    /// Regression: the cascade fitted in memory, and the store refused it each time.
+    #[test]
+    fn a_cascade_whose_before_images_exceed_a_transaction_is_split() {
+        let options = Options::default().transaction_bytes_max(8 << 20);
+        let store = Store::open(Arc::new(MemoryFolder::default()), options).unwrap();
+        let db = TestDatabase::open_in::<Desk>(store, |options| options.keeps_history = true);
+        let until = SystemTime::now() + Duration::from_secs(3_600);
+        db.overwrite([(1, Ticket { until })]);
+        for _ in 0..12 {
+            let image = "x".repeat(1 << 20);
+            db.push([Scan { ticket: 1, image }]);
+        }
+        let (until, deadline) = (SystemTime::now(), Instant::now() + BACKOFF / 2);
+        db.overwrite([(1, Ticket { until })]);
+        let scans = db.collection(&Scan::collection_name()).unwrap().documents;
+        while has_rows(&db.store.snapshot().unwrap(), scans).unwrap() {
+            assert!(Instant::now() < deadline, "the scans are still stored");
+            std::thread::sleep(Duration::from_millis(10));
         }
     }
 }
