@@ -39,6 +39,7 @@ pub type Key = Arc<[u8]>;
 pub(super) struct Slot(usize);
 
 #[derive(Debug)]
+#[allow(clippy::struct_excessive_bools)] // independent flags
 pub(super) struct Cache {
     slots: HashMap<Key, Slot, RandomState>,
     entries: Vec<Option<CacheEntry>>,
@@ -46,6 +47,10 @@ pub(super) struct Cache {
     free: Vec<Slot>,
     dirty: VecDeque<Slot>,
     dirty_bytes: usize,
+    /// Whether a flush also writes the entries that it replaces, as before-images.
+    pub keeps_history: bool,
+    /// The size of the before-images of the dirty entries.
+    before_image_bytes: usize,
     clean: VecDeque<Slot>,
     clean_bytes: usize,
     reservation: Reservation,
@@ -81,6 +86,8 @@ impl Cache {
             free: Vec::new(),
             dirty: VecDeque::new(),
             dirty_bytes: 0,
+            keeps_history: false,
+            before_image_bytes: 0,
             clean: VecDeque::new(),
             clean_bytes: 0,
             changes: 0,
@@ -166,6 +173,7 @@ pub(super) struct Batch {
     dirty: usize,
     /// The number of changes that they contain.
     changes: usize,
+    before_image_bytes: usize,
     pub entries: Vec<BatchEntry>,
     /// The number of the last journal record in the batch, unless it is already committed.
     pub journaled: Option<u64>,
@@ -189,6 +197,11 @@ pub type ChangedEntries = BTreeMap<Key, Option<Entry>>;
 impl CacheEntry {
     fn bytes(&self) -> usize {
         ENTRY_BYTES + self.key.len() + self.entry.as_ref().map_or(0, Entry::bytes)
+    }
+
+    /// Whether it may differ from the stored entry.
+    const fn is_dirty(&self) -> bool {
+        matches!(self.status, Status::Dirty | Status::Flushing(_))
     }
 
     /// Returns the write that stores `entry`.
@@ -324,6 +337,7 @@ impl Cache {
         self.dirty_bytes += cached.bytes();
         if status != Status::Dirty {
             self.dirty.push_back(slot);
+            self.before_image_bytes += if self.keeps_history { before } else { 0 };
         }
         self.changes += 1;
     }
@@ -349,12 +363,23 @@ impl Cache {
 
     /// Whether further writes must wait for a flush: the dirty limit is exceeded, or the last flush failed.
     pub fn needs_flush(&self) -> bool {
-        self.dirty_bytes > self.dirty_bytes_max() || self.is_failing && !self.is_flushed()
+        self.is_full() || self.is_failing && !self.is_flushed()
     }
 
-    /// Whether dirty entries exceed half of their limit.
+    /// Whether the last flush failed, and the entry of `key` still awaits one.
+    pub fn has_failed(&self, key: &[u8]) -> bool {
+        let is_dirty = |slot: &Slot| self.cached(*slot).is_some_and(CacheEntry::is_dirty);
+        self.is_failing && self.slots.get(key).is_some_and(is_dirty)
+    }
+
+    /// Whether dirty entries and their before-images exceed their limit.
+    pub fn is_full(&self) -> bool {
+        self.dirty_bytes + self.before_image_bytes > self.dirty_bytes_max()
+    }
+
+    /// Whether they exceed half of it.
     pub fn is_half_full(&self) -> bool {
-        self.dirty_bytes > self.dirty_bytes_max() / 2
+        self.dirty_bytes + self.before_image_bytes > self.dirty_bytes_max() / 2
     }
 
     /// Whether everything is known to be durable.
@@ -414,6 +439,7 @@ impl Cache {
             number,
             dirty: dirty_count,
             changes: self.changes,
+            before_image_bytes: std::mem::take(&mut self.before_image_bytes),
             entries,
             journaled: self.journal.as_ref().and_then(Journal::uncommitted),
         }
@@ -508,6 +534,10 @@ impl Cache {
                 self.set_clean(failed.slot);
             }
         }
+        // Without a dirty entry there would be no flush that resets this.
+        if !self.dirty.is_empty() {
+            self.before_image_bytes += batch.before_image_bytes;
+        }
     }
 
     /// Returns the expiration of the stored entry.
@@ -537,8 +567,7 @@ impl Cache {
 
     /// Returns the entries that may differ from the stored ones.
     pub fn dirty(&self) -> impl Iterator<Item = (&Key, Option<&Entry>)> {
-        let entries = self.entries.iter().flatten();
-        let dirty = entries.filter(|one| matches!(one.status, Status::Dirty | Status::Flushing(_)));
+        let dirty = self.entries.iter().flatten().filter(|one| one.is_dirty());
         dirty.map(|cached| (&cached.key, cached.entry.as_ref()))
     }
 

@@ -27,11 +27,6 @@ impl EntryChange {
     }
 }
 
-/// Whether a command only reads, so that no back-pressure applies to it.
-pub(super) const fn is_read(command: &Command) -> bool {
-    matches!(command, Command::Get { delete: false })
-}
-
 /// Evaluates a command on the current entry, without side effects.
 pub(super) fn execute(
     before: Option<&Entry>,

@@ -18,7 +18,7 @@ use crate::{Error, Result, compression, varint};
 /// The most bytes of a namespace and key together. They are part of the row keys of both tables.
 pub(super) const KEY_BYTES_MAX: usize = 1 << 19;
 
-/// The most bytes of a value, or of all values of a transaction. A flush must fit in one store transaction.
+/// The most bytes of a value, or of all values of a transaction. They must fit in one store transaction.
 pub(super) const VALUE_BYTES_MAX: usize = 256 << 20;
 
 /// The assumed error of a follower's estimate of the leader's clock.

@@ -65,7 +65,11 @@ impl KeyValueStore {
         }
         let store = &self.context.store;
         let mut batch = None;
-        let result = match store.submit(|plan| self.plan_batch(plan, ChangedEntries::new())) {
+        let submitted = store.submit(|plan| {
+            plan.waive_size_limit();
+            self.plan_batch(plan, ChangedEntries::new())
+        });
+        let result = match submitted {
             Ok(pending) => pending
                 .map(|planned| planned.map(|(one, _)| batch = one.admitted()))
                 .wait(),
@@ -268,12 +272,16 @@ impl KeyValueStore {
         loop {
             let now = now();
             let (rows, next) = self.tables.expired(&self.context.store.snapshot()?, now)?;
-            let is_last = rows.len() < EXPIRY_BATCH;
+            let mut is_last = rows.len() < EXPIRY_BATCH;
             let mut orphans = Vec::new();
             for (time, key) in rows {
                 let (mut cache, slot) = self.load_entry(&key, WaitPolicy::Block)?;
                 if cache.get(slot).is_some_and(|entry| entry.has_expired(now)) {
                     cache.change(slot, None);
+                    if cache.is_full() {
+                        is_last = false;
+                        break;
+                    }
                 } else if cache.stored_expiration(slot) != Some(time) {
                     orphans.push((time, key));
                 }

@@ -13,6 +13,8 @@ mod repair;
 mod snapshot;
 mod store;
 mod tables;
+#[cfg(test)]
+mod tests;
 mod transaction;
 mod verify;
 

@@ -58,6 +58,8 @@ impl KeyValueStore {
 
     pub(crate) fn new(context: &Arc<Context>, snapshot: &Snapshot) -> Self {
         let reservation = context.store.memory().reserve(store::Usage::Entries);
+        let mut cache = Cache::new(reservation);
+        cache.keeps_history = context.transaction_log.history.is_some();
         Self {
             context: Arc::clone(context),
             tables: KvTables {
@@ -65,7 +67,7 @@ impl KeyValueStore {
                 keys: replicated_table(snapshot, KEYS_TABLE),
                 expirations: replicated_table(snapshot, EXPIRATIONS_TABLE),
             },
-            cache: Latch::new(Cache::new(reservation)),
+            cache: Latch::new(cache),
             released: Condvar::new(),
             flushing: Mutex::default(),
             planning: Mutex::default(),
@@ -125,8 +127,12 @@ impl KeyValueStore {
             long = row_key_of(namespace, key)?;
             &long
         };
-        if !command::is_read(command) {
-            self.apply_back_pressure(wait)?;
+        if !command.is_read() {
+            self.check_cacheable()?;
+            // This deletion may withdraw the very value that does not fit on the disk.
+            if !(matches!(command, Command::Delete) && self.cache.lock().has_failed(key)) {
+                self.apply_back_pressure(wait)?;
+            }
         }
         let (mut cache, slot) = self.load_entry(key, wait)?;
         let stored = cache.get(slot);
@@ -160,15 +166,19 @@ impl KeyValueStore {
         self.tables.keys != ABSENT && !self.context.options.read_only
     }
 
-    /// Flushes if dirty entries exceed their limit, or the last flush failed. An error refuses the write, so that no
-    /// write is acknowledged that is known to be at risk.
-    pub(super) fn apply_back_pressure(self: &Arc<Self>, wait: WaitPolicy) -> Result<()> {
+    /// Fails in a forked process, and for the replica of a stopped cluster node, which would never flush a change.
+    pub(super) fn check_cacheable(&self) -> Result<()> {
         self.context.store.check_process()?;
         if self.context.store.is_replicated() && !self.context.options.read_only {
-            // The cluster node is stopped, so a cached change would never be flushed.
             let database = self.context.name.clone();
             return Err(store::Error::NotLeading { database }.into());
         }
+        Ok(())
+    }
+
+    /// Flushes if dirty entries exceed their limit, or the last flush failed. An error refuses the write, so that no
+    /// write is acknowledged that is known to be at risk.
+    pub(super) fn apply_back_pressure(self: &Arc<Self>, wait: WaitPolicy) -> Result<()> {
         if !self.cache.lock().needs_flush() {
             return Ok(());
         }

@@ -29,6 +29,8 @@ pub const EXPIRATIONS_TABLE: &str = "expirations";
 
 /// The most expired entries deleted in one batch.
 pub(super) const EXPIRY_BATCH: usize = 1_024;
+/// The size of the values at which a leader's batch of them ends.
+const EXPIRY_BATCH_BYTES: usize = 4 << 20;
 
 /// An expiration time and a row key.
 type ExpirationRow = (Timestamp, Vec<u8>);
@@ -198,15 +200,21 @@ impl KvTables {
             && let (rows, _) = self.expired(&snapshot, now)?
             && !rows.is_empty()
         {
-            self.context.store.transact(|plan| {
-                let mut stored = ChangedEntries::new();
+            let (count, _) = self.context.store.transact(|plan| {
+                let (mut stored, mut bytes) = (ChangedEntries::new(), 0);
                 for (time, key) in &rows {
                     plan.delete(self.expirations, expiration_row(*time, key));
-                    stored.insert(Key::from(&key[..]), self.read_guarded(plan, key)?);
+                    let entry = self.read_guarded(plan, key)?;
+                    bytes += entry.as_ref().map_or(0, Entry::bytes);
+                    stored.insert(Key::from(&key[..]), entry);
+                    if bytes >= EXPIRY_BATCH_BYTES {
+                        break;
+                    }
                 }
-                self.plan_changes(plan, &stored, &ChangedEntries::new(), now)
+                self.plan_changes(plan, &stored, &ChangedEntries::new(), now)?;
+                Ok::<_, Error>(stored.len())
             })?;
-            self.context.count_writes(rows.len() as u64);
+            self.context.count_writes(count as u64);
         }
         Ok(())
     }

@@ -95,7 +95,8 @@ impl KeyValueStore {
         transaction: &KeyWrite,
         wait: WaitPolicy,
     ) -> Result<Option<Vec<Output>>> {
-        if !(transaction.operations.iter()).all(|one| command::is_read(&one.command)) {
+        self.check_cacheable()?;
+        if !(transaction.operations.iter()).all(|one| one.command.is_read()) {
             self.apply_back_pressure(wait)?;
         }
         let locks = self.lock_keys(transaction, wait)?;

@@ -2,7 +2,6 @@
 
 use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::request::write::{Target, Write, WriteToken};
-use bonsaidb_core::keyvalue::Command::Get;
 use bonsaidb_core::transaction::Command;
 
 use super::{Restored, StepCommit};
@@ -64,7 +63,7 @@ impl<'a> Submission<'a> {
                     matches!(&modification.target, Target::Ids(ids, _) if ids.is_empty())
                 }
                 _ => false,
-            }) && keys.all(|operation| matches!(operation.command, Get { delete: false }))
+            }) && keys.all(|operation| operation.command.is_read())
                 && write.id_counters.is_empty()
     }
 }

@@ -38,6 +38,7 @@ pub(crate) struct MergedKey {
 
 /// A planned transaction, not yet admitted.
 #[derive(Debug)]
+#[allow(clippy::struct_excessive_bools)] // independent flags
 pub(crate) struct Draft {
     pub(crate) kind: WriteKind,
     pub(crate) writes: Writes,
@@ -54,6 +55,8 @@ pub(crate) struct Draft {
     pub(crate) has_snapshot: bool,
     /// Whether its transaction holds a [priority](super::Priority).
     pub(crate) has_priority: bool,
+    /// Whether it [may have any size](super::Plan::waive_size_limit).
+    pub(crate) is_unlimited: bool,
 }
 
 /// An entry whose key begins with a number that is not known yet.
@@ -107,6 +110,7 @@ impl Draft {
             uses_reserve: false,
             has_snapshot: false,
             has_priority: false,
+            is_unlimited: false,
         }
     }
 

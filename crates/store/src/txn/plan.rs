@@ -74,6 +74,12 @@ impl<'a> Plan<'a> {
         self.draft.has_priority = priority.is_held();
     }
 
+    /// Exempts this transaction from [`transaction_bytes_max`](crate::Options::transaction_bytes_max). It is for changes that
+    /// are acknowledged already and cannot be split, so that a refusal would be final.
+    pub const fn waive_size_limit(&mut self) {
+        self.draft.is_unlimited = true;
+    }
+
     /// Forgets all writes and guards so far.
     pub fn discard(&mut self) {
         self.draft = Draft::internal(self.draft.kind, Writes::default(), None);

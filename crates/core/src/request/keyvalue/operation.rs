@@ -50,6 +50,14 @@ pub enum Command {
     SetExpiringIn(SetCommand, Duration),
 }
 
+impl Command {
+    /// Returns whether the command only reads.
+    #[doc(hidden)] // for the engine
+    pub const fn is_read(&self) -> bool {
+        matches!(self, Self::Get { delete: false })
+    }
+}
+
 /// The arguments of [`Command::Set`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SetCommand {

@@ -12,9 +12,7 @@ use bonsaidb_macros::twin;
 use crate::request::AsyncService;
 use crate::request::change::Executed;
 use crate::request::change::{Change, ChangeRequest, Subject};
-use crate::request::keyvalue::{
-    AppliedWithKeys, Command, KeyOperation, KeyRange, KeyTransaction, Output,
-};
+use crate::request::keyvalue::{AppliedWithKeys, KeyOperation, KeyRange, KeyTransaction, Output};
 use crate::request::limits::LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT;
 #[cfg(feature = "async")]
 use crate::request::page::AsyncPages;
@@ -295,7 +293,7 @@ impl<S: AsyncDatabaseHandle> AsyncConnection for S {
 #[diagnostic::do_not_recommend]
 impl<S: AsyncService> AsyncKeyValue for S {
     async fn execute_key_operation(&self, op: KeyOperation) -> Result<Output> {
-        if matches!(op.command, Command::Get { delete: false }) {
+        if op.command.is_read() {
             let response = self.call(Request::GetKey(op.namespace, op.key)).await?;
             return Ok(Output::Value(response.try_into()?));
         }
@@ -307,8 +305,7 @@ impl<S: AsyncService> AsyncKeyValue for S {
     }
 
     async fn execute_key_transaction(&self, keys: KeyTransaction) -> Result<Option<Vec<Output>>> {
-        let is_get = |one: &KeyOperation| matches!(one.command, Command::Get { delete: false });
-        if !keys.operations.iter().all(is_get) {
+        if !keys.operations.iter().all(|one| one.command.is_read()) {
             check_write(|| self.identity())?;
         }
         let applied = Option::<Applied>::try_from(self.call(Request::write(keys)).await?)?;

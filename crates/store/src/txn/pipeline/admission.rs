@@ -145,7 +145,7 @@ impl Pipeline {
         let bytes = draft.bytes();
         let limit = self.limits.transaction;
         let is_foreign = matches!(draft.kind, WriteKind::Foreign(_));
-        if bytes > limit && !is_foreign {
+        if bytes > limit && !is_foreign && !draft.is_unlimited {
             return Err(Error::TransactionTooLarge { bytes, limit });
         }
         let change = draft.catalog.as_ref();
