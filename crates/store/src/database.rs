@@ -44,6 +44,15 @@ impl Database {
         self.inner.process.check()
     }
 
+    /// Fails if no write can succeed before the database is opened again.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Poisoned`], [`Error::Closed`], [`Error::DatabaseDeleted`].
+    pub fn check_usable(&self) -> Result<()> {
+        self.inner.pipeline.check_usable()
+    }
+
     /// Returns the name of the database.
     pub fn name(&self) -> &str {
         &self.inner.name

@@ -363,7 +363,7 @@ impl Cache {
 
     /// Whether further writes must wait for a flush: the dirty limit is exceeded, or the last flush failed.
     pub fn needs_flush(&self) -> bool {
-        self.is_full() || self.is_failing && !self.is_flushed()
+        self.flush_bytes() > self.dirty_bytes_max() || self.is_failing && !self.is_flushed()
     }
 
     /// Whether the last flush failed, and the entry of `key` still awaits one.
@@ -372,14 +372,14 @@ impl Cache {
         self.is_failing && self.slots.get(key).is_some_and(is_dirty)
     }
 
-    /// Whether dirty entries and their before-images exceed their limit.
-    pub fn is_full(&self) -> bool {
-        self.dirty_bytes + self.before_image_bytes > self.dirty_bytes_max()
+    /// Returns the size of the next flush: the dirty entries and their before-images.
+    const fn flush_bytes(&self) -> usize {
+        self.dirty_bytes + self.before_image_bytes
     }
 
-    /// Whether they exceed half of it.
+    /// Whether the next flush exceeds half of the dirty limit.
     pub fn is_half_full(&self) -> bool {
-        self.dirty_bytes + self.before_image_bytes > self.dirty_bytes_max() / 2
+        self.flush_bytes() > self.dirty_bytes_max() / 2
     }
 
     /// Whether everything is known to be durable.

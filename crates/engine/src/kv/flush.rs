@@ -10,7 +10,7 @@ use bonsaidb_store::{self as store, Plan};
 use super::cache::{Batch, ChangedEntries, STEP};
 use super::entry::Entry;
 use super::store::{KeyValueStore, damaged, now};
-use super::tables::{EXPIRY_BATCH, Row};
+use super::tables::Row;
 use crate::Result;
 use crate::changeset;
 use crate::context::Context;
@@ -272,16 +272,11 @@ impl KeyValueStore {
         loop {
             let now = now();
             let (rows, next) = self.tables.expired(&self.context.store.snapshot()?, now)?;
-            let mut is_last = rows.len() < EXPIRY_BATCH;
             let mut orphans = Vec::new();
             for (time, key) in rows {
                 let (mut cache, slot) = self.load_entry(&key, WaitPolicy::Block)?;
                 if cache.get(slot).is_some_and(|entry| entry.has_expired(now)) {
                     cache.change(slot, None);
-                    if cache.is_full() {
-                        is_last = false;
-                        break;
-                    }
                 } else if cache.stored_expiration(slot) != Some(time) {
                     orphans.push((time, key));
                 }
@@ -290,7 +285,7 @@ impl KeyValueStore {
                 self.tables.remove_orphans(&orphans)?;
             }
             self.end_version();
-            if is_last {
+            if next.is_none_or(|next| next > now) {
                 return Ok(next.and_then(due_at));
             }
             self.flush()?;

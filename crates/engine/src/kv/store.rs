@@ -129,8 +129,10 @@ impl KeyValueStore {
         };
         if !command.is_read() {
             self.check_cacheable()?;
-            // This deletion may withdraw the very value that does not fit on the disk.
-            if !(matches!(command, Command::Delete) && self.cache.lock().has_failed(key)) {
+            if matches!(command, Command::Delete) && self.cache.lock().has_failed(key) {
+                // It may withdraw the very value that does not fit on the disk.
+                self.context.store.check_usable()?;
+            } else {
                 self.apply_back_pressure(wait)?;
             }
         }

@@ -18,7 +18,7 @@ use super::transaction::{evaluate, row_keys};
 use crate::changes::{KeyRecord, history};
 use crate::changeset::{Changeset, KEYS, key_of};
 use crate::context::Context;
-use crate::tables::{ABSENT, has_row, scan};
+use crate::tables::{ABSENT, scan};
 use crate::{Error, Result};
 
 /// The table of entries.
@@ -28,8 +28,8 @@ pub const KEYS_TABLE: &str = "keys";
 pub const EXPIRATIONS_TABLE: &str = "expirations";
 
 /// The most expired entries deleted in one batch.
-pub(super) const EXPIRY_BATCH: usize = 1_024;
-/// The size of the values at which a leader's batch of them ends.
+const EXPIRY_BATCH: usize = 1_024;
+/// The size of their values at which a batch ends early. The history keeps each of them.
 const EXPIRY_BATCH_BYTES: usize = 4 << 20;
 
 /// An expiration time and a row key.
@@ -55,7 +55,11 @@ impl KvTables {
         if self.keys == ABSENT {
             return Ok(None);
         }
-        let stored = self.context.store.snapshot()?.get(self.keys, key)?;
+        self.read_in(&self.context.store.snapshot()?, key)
+    }
+
+    fn read_in(&self, snapshot: &Snapshot, key: &[u8]) -> Result<Option<Entry>> {
+        let stored = snapshot.get(self.keys, key)?;
         stored.map(|value| Entry::decode(key, &value)).transpose()
     }
 
@@ -113,18 +117,21 @@ impl KvTables {
         now: Timestamp,
     ) -> Result<(Vec<ExpirationRow>, Option<Timestamp>)> {
         let mut rows = scan(snapshot, self.expirations)?;
-        let (mut expired, mut next) = (Vec::new(), None);
+        let (mut expired, mut bytes, mut next) = (Vec::new(), 0, None);
         rows.visit(|row, _| {
             let (time, key) = row.split_first_chunk().ok_or_else(damaged)?;
             let time = decode_time(time);
-            if time > now || expired.len() == EXPIRY_BATCH {
+            if time > now || expired.len() == EXPIRY_BATCH || bytes >= EXPIRY_BATCH_BYTES {
                 next = Some(time);
                 return Ok::<_, Error>(ControlFlow::Break(()));
             }
-            match has_row(snapshot, self.keys, key) {
+            match self.read_in(snapshot, key) {
                 // It stays until a salvage, and must not hold up the others.
                 Err(error) if error.is_damaged_page() => {}
-                _ => expired.push((time, key.to_vec())),
+                entry => {
+                    bytes += entry.ok().flatten().as_ref().map_or(0, Entry::bytes);
+                    expired.push((time, key.to_vec()));
+                }
             }
             Ok(ControlFlow::Continue(()))
         })?;
@@ -200,21 +207,15 @@ impl KvTables {
             && let (rows, _) = self.expired(&snapshot, now)?
             && !rows.is_empty()
         {
-            let (count, _) = self.context.store.transact(|plan| {
-                let (mut stored, mut bytes) = (ChangedEntries::new(), 0);
+            self.context.store.transact(|plan| {
+                let mut stored = ChangedEntries::new();
                 for (time, key) in &rows {
                     plan.delete(self.expirations, expiration_row(*time, key));
-                    let entry = self.read_guarded(plan, key)?;
-                    bytes += entry.as_ref().map_or(0, Entry::bytes);
-                    stored.insert(Key::from(&key[..]), entry);
-                    if bytes >= EXPIRY_BATCH_BYTES {
-                        break;
-                    }
+                    stored.insert(Key::from(&key[..]), self.read_guarded(plan, key)?);
                 }
-                self.plan_changes(plan, &stored, &ChangedEntries::new(), now)?;
-                Ok::<_, Error>(stored.len())
+                self.plan_changes(plan, &stored, &ChangedEntries::new(), now)
             })?;
-            self.context.count_writes(count as u64);
+            self.context.count_writes(rows.len() as u64);
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Tests that the batches of the key-value store stay bounded, and that no acknowledged change blocks its flushes for good.
+//! Tests that the batches of the key-value store stay bounded, and that no acknowledged change blocks its flushes permanently.
 
 use std::sync::Arc;
 
@@ -6,6 +6,7 @@ use bonsaidb_core::keyvalue::{Command, KeyOperation, SetCommand, Timestamp, Valu
 use bonsaidb_store::{Options, Store};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 
+use super::store::now;
 use super::tables::Row;
 use super::{Entry, row_key_of};
 use crate::sync::WaitPolicy;
@@ -115,7 +116,10 @@ fn a_leader_deletes_large_expired_values_in_several_transactions() {
     let options = Options::default().transaction_bytes_max(8 * MIB);
     let db = open(&FaultyFolder::new(0), options);
     store_values(&db, 12, Some(Timestamp::MIN));
-    db.key_value.tables.remove_expired().unwrap();
+    let (tables, snapshot) = (&db.key_value.tables, db.store.snapshot().unwrap());
+    // A scan reads the values, so it must not go beyond the batch.
+    assert_eq!(tables.expired(&snapshot, now()).unwrap().0.len(), 4);
+    tables.remove_expired().unwrap();
     assert_eq!(stored_keys(&db, 12), 0);
 }
 
@@ -139,6 +143,22 @@ fn a_value_that_does_not_fit_on_the_disk_can_be_deleted() {
     execute(2, set(10)).unwrap();
     db.key_value.flush().unwrap();
     assert_eq!(stored_keys(&db, 3), 2);
+}
+
+#[test]
+fn no_deletion_is_acknowledged_after_a_failed_sync() {
+    let disk = FaultyFolder::new(0);
+    let db = open(&disk, Options::default());
+    let execute = |command| execute(&db, 0, command, WaitPolicy::Block);
+    execute(set(10)).unwrap();
+    db.key_value.flush().unwrap();
+    disk.set_faults(Faults {
+        error_at: Some(("sync", 1)),
+        ..Faults::default()
+    });
+    execute(set(20)).unwrap();
+    db.key_value.flush().unwrap_err();
+    execute(Command::Delete).unwrap_err();
 }
 
 /// Regression: it was answered from a replica that may be stale.
