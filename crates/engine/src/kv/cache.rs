@@ -372,6 +372,11 @@ impl Cache {
         self.is_failing && self.slots.get(key).is_some_and(is_dirty)
     }
 
+    /// Whether the before-images alone exceed the dirty limit.
+    pub fn is_full_of_before_images(&self) -> bool {
+        self.before_image_bytes > self.dirty_bytes_max()
+    }
+
     /// Returns the size of the next flush: the dirty entries and their before-images.
     const fn flush_bytes(&self) -> usize {
         self.dirty_bytes + self.before_image_bytes

@@ -143,9 +143,10 @@ impl KeyValueStore {
         let has_expired = stored.is_some() && before.is_none();
         let command = std::mem::replace(command, Command::Get { delete: false });
         let (output, change) = command::execute(before, command, now)?;
-        // An expired entry is deleted, so that it does not reappear if the clock is set back.
+        // An expired entry is deleted, so that it does not reappear if the clock is set back. Reads have no
+        // back-pressure, so they leave that to the background job once the before-images reach the limit.
         let only_expires = matches!(change, EntryChange::None);
-        if only_expires && !has_expired {
+        if only_expires && (!has_expired || cache.is_full_of_before_images()) {
             return Ok(output);
         }
         let after = change.into_entry();

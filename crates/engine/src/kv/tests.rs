@@ -110,6 +110,20 @@ fn large_values_expire_in_several_flushes() {
     assert!(commits(&db) - before >= 3);
 }
 
+/// Regression: each read deleted its expired entry, and no back-pressure applies to reads.
+#[test]
+fn reads_of_expired_values_do_not_grow_a_full_batch() {
+    let options = Options::default().memory_bytes(32 * MIB);
+    let db = open(&FaultyFolder::new(0), options);
+    store_values(&db, 12, Some(Timestamp::MIN));
+    for key in 0..12 {
+        let read = db.key_value.get(None, &key.to_string(), WaitPolicy::Block);
+        assert_eq!(read.unwrap(), None);
+    }
+    db.key_value.flush().unwrap();
+    assert!((8..12).contains(&stored_keys(&db, 12)));
+}
+
 /// Regression: the same batch was refused for its size each time.
 #[test]
 fn a_leader_deletes_large_expired_values_in_several_transactions() {
