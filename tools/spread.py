@@ -24,7 +24,7 @@ def summary(numbers):
 def merged(lines):
     """Returns one line for the same line of all runs."""
     parts = [NUMBER.split(line) for line in lines]  # Texts and numbers alternate.
-    if any(one[::2] != parts[0][::2] for one in parts):
+    if len({tuple(text.strip() for text in one[::2]) for one in parts}) > 1:  # The padding of a number depends on its digits.
         return "\n".join(lines)
     return "".join(summary(same) if place % 2 else same[0] for place, same in enumerate(zip(*parts)))
 
