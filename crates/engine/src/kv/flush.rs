@@ -77,7 +77,8 @@ impl KeyValueStore {
         };
         if result.is_err() && batch.is_none() {
             // The store has refused the batch, as it does on a full disk or after a failed sync.
-            self.cache.lock().back_off(Instant::now() + RETRY_AFTER);
+            let retry_at = Instant::now() + RETRY_AFTER;
+            self.cache.lock().schedule.back_off(retry_at);
         }
         self.finish_batch(batch, result.is_ok());
         result
@@ -134,7 +135,7 @@ impl KeyValueStore {
         }
         if !replayed.is_empty() && !self.context.options.read_only {
             // Writes wait until these entries are flushed. Reads work even if the disk is full.
-            self.cache.lock().is_failing = true;
+            self.cache.lock().schedule.is_failing = true;
             if let Err(error) = self.flush() {
                 tracing::warn!(
                     db.namespace = %self.context.name,

@@ -10,6 +10,7 @@ mod entry;
 mod flush;
 mod journal;
 mod repair;
+mod schedule;
 mod snapshot;
 mod store;
 mod tables;

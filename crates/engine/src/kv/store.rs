@@ -231,30 +231,30 @@ impl KeyValueStore {
 
     /// Schedules the background job, unless it runs earlier anyway.
     pub(super) fn schedule(self: &Arc<Self>, at: Instant) {
-        if !self.cache.lock().schedule(at) {
+        if !self.cache.lock().schedule.add(at) {
             return;
         }
         let weak = Arc::downgrade(self);
         let job = move || {
             // A closed store has flushed everything.
             if let Some(store) = weak.upgrade() {
-                store.cache.lock().unschedule(at);
+                store.cache.lock().schedule.remove(at);
                 store.run_due_work();
             }
         };
         if !self.context.options.kv_flusher.spawn_at(at, job) {
-            self.cache.lock().unschedule(at);
+            self.cache.lock().schedule.remove(at);
         }
     }
 
     /// Returns the due time of the next flush.
     pub(super) fn next_flush(&self, cache: &Cache) -> Option<Instant> {
         if cache.is_half_full() {
-            return Some(cache.last_flush); // Flush early, to avoid back-pressure.
+            return Some(cache.schedule.last_flush); // Flush early, to avoid back-pressure.
         }
         let persistence = &self.context.options.key_value_persistence;
         let wait = persistence.wait_after(cache.changes())?;
-        cache.last_flush.checked_add(wait)
+        cache.schedule.last_flush.checked_add(wait)
     }
 
     /// Loads the entry of `key`, and returns the latched cache and the slot.

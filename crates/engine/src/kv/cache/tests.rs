@@ -1,5 +1,7 @@
 //! Tests of the key-value cache.
 
+use std::time::Instant;
+
 use bonsaidb_core::keyvalue::Value;
 
 use super::*;
