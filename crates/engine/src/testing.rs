@@ -69,7 +69,7 @@ impl TestDatabase {
                 recent: Duration::from_secs(600),
                 recent_bytes: 1 << 30,
             },
-            keeps_history: false,
+            keeps_history: None,
             progress: ProgressListener::default(),
             verification: ProgressListener::default(),
             compaction: ProgressListener::default(),

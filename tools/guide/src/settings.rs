@@ -172,7 +172,7 @@ fn defaults() -> Vec<(&'static str, String)> {
         transactions_kept_bytes: bytes,
         transactions_recent: time,
         transactions_recent_bytes: bytes,
-        keep_history: switch,
+        keep_history: |keep| words("as before, and at first off", keep.is_none()),
         default_encryption_key: option,
         vault_key_storage: option,
         check_key_permissions: switch,

@@ -22,13 +22,14 @@ pub const HISTORY_TABLE: &str = "history";
 /// The key prefix that marks an unreadable before-image.
 const DAMAGED: &str = "~damaged";
 
-/// Creates the table if history is enabled, and otherwise drops it.
-pub fn update(plan: &mut Plan<'_>, is_enabled: bool) -> Result<()> {
-    if plan.find_table(HISTORY_TABLE, Scope::Replicated).is_some() == is_enabled {
+/// Creates or drops the table, as the setting says. Without a setting, the database stays as it is.
+pub fn update(plan: &mut Plan<'_>, setting: Option<bool>) -> Result<()> {
+    let exists = plan.find_table(HISTORY_TABLE, Scope::Replicated).is_some();
+    if setting.unwrap_or(exists) == exists {
         return Ok(());
     }
     let table = plan.table(HISTORY_TABLE, Scope::Replicated)?;
-    if is_enabled {
+    if !exists {
         return Ok(());
     }
     let meta = plan.table(META_TABLE, Scope::Replicated)?;

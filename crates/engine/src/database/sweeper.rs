@@ -252,7 +252,7 @@ mod tests {
     fn a_cascade_whose_before_images_exceed_a_transaction_is_split() {
         let options = Options::default().transaction_bytes_max(8 << 20);
         let store = Store::open(Arc::new(MemoryFolder::default()), options).unwrap();
-        let db = TestDatabase::open_in::<Desk>(store, |options| options.keeps_history = true);
+        let db = TestDatabase::open_in::<Desk>(store, |options| options.keeps_history = Some(true));
         let until = SystemTime::now() + Duration::from_secs(3_600);
         db.overwrite([(1, Ticket { until })]);
         for _ in 0..12 {

@@ -176,7 +176,7 @@ impl Trimmer {
                 db.namespace = %self.context.name,
                 bytes,
                 "history is kept until an incremental backup (feature `maintenance`) has it: add a \
-                 backup, or open the storage without `keep_history`"
+                 backup, or open the storage with `keep_history(false)`"
             );
         }
         Ok(())
@@ -256,7 +256,7 @@ mod tests {
 
     #[test]
     fn history_is_measured_until_a_backup_has_it() {
-        let db = TestDatabase::open_with::<Text>(|options| options.keeps_history = true);
+        let db = TestDatabase::open_with::<Text>(|options| options.keeps_history = Some(true));
         db.overwrite([(1, Text("t".repeat(900_000)))]);
         for length in 1..=5 {
             db.overwrite([(1, Text("t".repeat(800_000 - length)))]);

@@ -19,7 +19,7 @@ const MIB: usize = 1 << 20;
 fn open(disk: &FaultyFolder, options: Options) -> TestDatabase {
     let store = Store::open(Arc::new(disk.clone()), options).unwrap();
     TestDatabase::open_in::<()>(store, |options| {
-        options.keeps_history = true;
+        options.keeps_history = Some(true);
         options.kv_flusher.stop();
     })
 }

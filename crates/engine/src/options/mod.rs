@@ -40,8 +40,8 @@ pub struct EngineOptions {
     pub scan_budget: u64,
     /// The retention of the transaction log.
     pub transactions_kept: Retention,
-    /// Whether transactions record before-images, for point-in-time restore.
-    pub keeps_history: bool,
+    /// Whether transactions record before-images, for point-in-time restore. `None` keeps the database's choice.
+    pub keeps_history: Option<bool>,
     /// The listener for index builds.
     pub progress: ProgressListener<IndexingProgress>,
     /// The listener for steps.

@@ -90,7 +90,7 @@ pub trait Builder: Sized {
         /// Sets [`StorageConfiguration::transactions_kept`].
         fn transactions_kept(count: u64) { storage_mut().transactions_kept = count }
         /// Sets [`StorageConfiguration::keep_history`].
-        fn keep_history(keep: bool) { storage_mut().keep_history = keep }
+        fn keep_history(keep: bool) { storage_mut().keep_history = Some(keep) }
         /// Sets [`StorageConfiguration::key_value_persistence`].
         fn key_value_persistence(persistence: KeyValuePersistence) {
             storage_mut().key_value_persistence = persistence

@@ -159,12 +159,12 @@ pub struct StorageConfiguration {
     /// 1 GiB.
     pub transactions_recent_bytes: u64,
     /// Retains the before-images of transactions until `IncrementalBackups::add` has copied them, for point-in-time restore.
-    /// Default: off.
+    /// Each database stores the choice. Default: `None`, which leaves it as it is, and off for a new database.
     ///
     /// Before-images take disk space until the next backup, and memory in each transaction, so back up regularly
     /// (feature `maintenance`). They are never dropped earlier: a warning is logged at 1 GiB for a database, and at
-    /// each doubling. Opening a database without this option deletes them.
-    pub keep_history: bool,
+    /// each doubling. Opening a database with `Some(false)` deletes them.
+    pub keep_history: Option<bool>,
     /// The flush policy of the key-value store. Default: immediate.
     ///
     /// ```
@@ -355,7 +355,7 @@ impl Default for StorageConfiguration {
             views: Views::default(),
             transactions_kept: 1_000_000,
             transactions_kept_bytes: 64 << 20,
-            keep_history: false,
+            keep_history: None,
             transactions_recent: Duration::from_secs(600),
             transactions_recent_bytes: 1 << 30,
             key_value_persistence: KeyValuePersistence::default(),

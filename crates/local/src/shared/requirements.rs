@@ -139,7 +139,7 @@ impl Requirements {
         if configuration.key_value_persistence.is_immediate() {
             self.add("immediate `key_value_persistence`".to_owned(), (), 0);
         }
-        if configuration.keep_history {
+        if configuration.keep_history == Some(true) {
             self.add("option `keep_history`".to_owned(), (), 0);
         }
         #[cfg(feature = "encryption")]

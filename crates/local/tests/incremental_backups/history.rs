@@ -182,6 +182,42 @@ fn history_distinguishes_a_recreated_database() {
 }
 
 #[test]
+fn only_an_explicit_setting_deletes_the_history() {
+    for setting in [None, Some(false)] {
+        let folder = tempfile::tempdir().unwrap();
+        let [path, backups] = ["one", "backups"].map(|name| folder.path().join(name));
+        let open = |setting: Option<bool>| {
+            let keep = |keep| configuration(&path).keep_history(keep);
+            Storage::open(setting.map_or_else(|| configuration(&path), keep)).unwrap()
+        };
+        let mut transactions = Vec::new();
+        for setting in [Some(true), setting] {
+            let storage = open(setting);
+            let db = storage.create_database::<Office>("work", true).unwrap();
+            for _ in 0..2 {
+                note("text").push_into(&db).unwrap();
+                transactions.push(db.last_transaction_id().unwrap().unwrap());
+            }
+        }
+
+        let storage = open(None);
+        let repository = IncrementalBackups::new(&storage, backups);
+        repository.add().unwrap();
+        for (count, transaction) in (1..4).zip(transactions) {
+            let name = format!("after-{count}");
+            let restored = repository.restore_until("work", transaction, &name);
+            if setting.is_some() {
+                assert!(matches!(restored, Err(Error::StateNotInBackups { .. })));
+                continue;
+            }
+            restored.unwrap();
+            let db = storage.database::<Office>(&name).unwrap();
+            assert_eq!(Note::all(&db).count().unwrap(), count);
+        }
+    }
+}
+
+#[test]
 fn unflushed_kv_changes_belong_to_no_transaction() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("one");
