@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use bonsaidb::core::Error;
+use bonsaidb::core::serialization::to_vec;
 use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
@@ -12,9 +13,9 @@ use super::programs::{Served, refused};
 const WAIT: Duration = Duration::from_secs(60);
 
 macro_rules! release {
-    ($name:ident { $($field:tt)* }) => {
+    ($name:ident $([$option:ident])? { $($field:tt)* }) => {
         #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, Collection)]
-        #[collection(name = "notes", validate = Self::validate)]
+        #[collection(name = "notes", validate = Self::validate $(, $option)?)]
         #[access(scope = user, read = owner, write = owner)]
         #[index(user, views)]
         struct $name { user: u64, views: u32, is_checked: bool, $($field)* }
@@ -237,4 +238,36 @@ fn a_newer_program_writes_while_its_new_fields_have_their_defaults() {
         let error = note.update(&db).unwrap_err();
         assert!(error.to_string().contains("tags"), "{error}");
     }
+}
+
+#[test]
+fn a_validator_does_not_hide_that_raw_bytes_drop_a_protected_field() {
+    release!(Before [protect_unknown_fields] {});
+    release!(After [protect_unknown_fields] { color: Option<u32> });
+    let server = Served::with_rules::<After>(1);
+    let (user, ann) = server.user("ann");
+    let old = ann.database::<Before>("work").unwrap();
+    let new = ann.database::<After>("work").unwrap();
+    let color = Some(3);
+    let note = After {
+        user,
+        color,
+        ..After::default()
+    };
+    note.insert_into(&1, &new).unwrap();
+
+    let notes = old.collection::<Before>();
+    let mut document = notes.get(&1).unwrap().unwrap();
+    let changed = Before {
+        user,
+        views: 1,
+        is_checked: false,
+    };
+    document.contents = to_vec(&changed).unwrap().into();
+    refused("color", notes.update(&mut document));
+    refused("color", notes.overwrite(&mut document));
+    // A typed write has the color again when the validator sees it.
+    changed.overwrite_into(&1, &old).unwrap();
+    let stored = After::get(&1, &new).unwrap().unwrap().contents;
+    assert_eq!((stored.views, stored.color), (1, color));
 }

@@ -5,6 +5,7 @@
 use bonsaidb::core::connection::Connection;
 use bonsaidb::core::find::{Findable, UpdateFields};
 use bonsaidb::core::schema::{Collection, SerializedCollection};
+use bonsaidb::core::serialization::to_vec;
 use bonsaidb::core::transaction::Transact;
 use serde::{Deserialize, Serialize};
 
@@ -91,6 +92,36 @@ fn protection_refuses_only_whole_writes() {
         New::get(&1, &new).unwrap().unwrap().contents,
         New { views: 1, ..NOTE }
     );
+}
+
+/// HTTP's `PUT` and imports are such writes.
+#[test]
+fn protection_refuses_raw_writes_of_an_old_follower_or_client() {
+    release!(Before [protect_unknown_fields] {});
+    release!(After [protect_unknown_fields] { #[serde(default)] color: u32 });
+    const NOTE: After = After { views: 0, color: 3 };
+
+    fn check(old: &impl Connection, new: &impl Connection) {
+        let raw = || to_vec(&Before { views: 9 }).unwrap();
+        NOTE.insert_into(&1, new).unwrap();
+        let notes = old.collection::<Before>();
+        let mut document = notes.get(&1).unwrap().unwrap();
+        document.contents = raw().into();
+        refused("color", notes.update(&mut document));
+        refused("color", notes.overwrite(&mut document));
+        assert_eq!(After::get(&1, new).unwrap().unwrap().contents, NOTE);
+
+        // A program that knows the field may leave it out.
+        new.collection::<After>().update(&mut document).unwrap();
+        document.contents = to_vec(&Before { views: 10 }).unwrap().into();
+        notes.update(&mut document).unwrap();
+        let stored = After::get(&1, new).unwrap().unwrap().contents;
+        assert_eq!((stored.views, stored.color), (10, 0));
+    }
+    let server = Served::with::<After>();
+    check(&server.client::<Before>(), &server.client::<After>());
+    let nodes = Nodes::with::<After, Before>();
+    check(&nodes.follower, &nodes.leader);
 }
 
 #[test]

@@ -254,6 +254,7 @@ fn rewrite(
     if old.is_some() {
         let row = writes.read_existing(plan, id)?;
         writes.check_replacement(plan, id, &row, submitted)?;
+        writes.check_raw(plan, id, &row, submitted)?;
     }
     if unknown_to_program(writes, plan, submitted)?.is_empty() {
         return Ok(contents.into());
@@ -275,7 +276,7 @@ fn rewrite(
         .iter()
         .find(|one| !stored.any(|stored| stored == *one))
     {
-        let reason = "is unknown to the program of the server, which cannot check it";
+        let reason = "is unknown to the server, or its leader, which cannot check it";
         return Err(refused(name, &new.path, reason));
     }
     let kept = writes.keep_as_program(plan, id, |keeper| keeper.normalize(submitted, contents))?;

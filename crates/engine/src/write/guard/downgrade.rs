@@ -3,12 +3,16 @@
 //! They compare the stored version with that of the new contents, not of the schema, so they also stop the old clients of a new
 //! server.
 
+use std::collections::BTreeSet;
+
+use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::unknown_fields::FindUnknownFields;
 use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::{self as core, NewerDocument};
 use bonsaidb_store::Plan;
 
+use super::PATHS_MAX;
 use crate::documents::packed;
 use crate::write::collection::CollectionPlanner;
 use crate::{Error, Result, user_code};
@@ -52,6 +56,42 @@ impl CollectionPlanner<'_> {
             Err(error) if error.is_damaged_data() => Ok(()),
             checked => checked,
         }
+    }
+
+    /// Fails if raw `contents` from another program drop protected fields that its type lacks. This program may know them.
+    pub fn check_raw(
+        &self,
+        plan: &Plan<'_>,
+        id: &DocumentId,
+        row: &[u8],
+        contents: &[u8],
+    ) -> Result<()> {
+        let collection = self.collection;
+        let writer = match self.writer {
+            Some(writer)
+                if collection.protected_fields.is_some()
+                    && writer.fingerprint() != collection.document_type.fingerprint() =>
+            {
+                writer
+            }
+            _ => return Ok(()),
+        };
+        let stored = match packed::document(plan, &collection.packing, row, id.clone()) {
+            // The write repairs the document.
+            Err(error) if error.is_damaged_data() => return Ok(()),
+            stored => stored?.contents,
+        };
+        let recorded = collection.recorded_types(plan)?;
+        let merged = self.with_keeper(&recorded, writer, |keeper| {
+            Ok(keeper.replace_by_description(&stored, contents.to_vec()))
+        })?;
+        let unknown = merged.unknown.into_iter().map(|one| one.path);
+        let dropped: BTreeSet<_> = unknown.chain(merged.lost).chain(merged.misread).collect();
+        if dropped.is_empty() {
+            return Ok(());
+        }
+        let dropped = dropped.into_iter().take(PATHS_MAX).collect_vec();
+        Err(self.refusal(id, [writer.version; 2], dropped))
     }
 
     fn check_version(&self, id: &DocumentId, stored: u16, known: u16) -> Result<()> {
