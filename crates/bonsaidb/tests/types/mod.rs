@@ -17,3 +17,4 @@ mod renamed_parts;
 mod renamed_unique;
 mod renamed_variants;
 mod rows;
+mod skipping;

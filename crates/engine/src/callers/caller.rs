@@ -8,7 +8,7 @@ use bonsaidb_core::internal::catalog::{CallerTypes, Schematic, Serialized, versi
 use bonsaidb_core::internal::expr::syntax::{Filter, Join, Order, Segment, Test};
 use bonsaidb_core::internal::request::query::include::Include;
 use bonsaidb_core::internal::request::query::{
-    Aggregate, Aggregation, Projection, Query, ViewQuery,
+    Aggregate, Aggregation, Projection, Query, Readability, ViewQuery,
 };
 use bonsaidb_core::internal::request::write::{Modification, Mutation, Target, UpsertCommand};
 use bonsaidb_core::schema::CollectionName;
@@ -283,6 +283,20 @@ impl Caller {
         }
         let checked = all.try_for_each(|one| one.check_answer(contents));
         checked.map_err(|cause| self.refusal_for(&cause, Some(id)))
+    }
+
+    /// Returns the test of the documents that this program may decode, and the caller not. One in which the caller would miss a
+    /// value passes, and is [refused](Self::check_read).
+    pub fn into_readability(self) -> Option<Readability> {
+        let may_fail = self.is_foreign && (self.theirs.is_some() || !self.previous.is_empty());
+        may_fail.then(|| {
+            Readability(Arc::new(move |document| {
+                match self.check_read([document]) {
+                    Ok(()) => Ok(self.check_answer(&document.header.id, &document.contents)?),
+                    Err(_) => Ok(()),
+                }
+            }))
+        })
     }
 
     /// With another version, a field may have another meaning. This program's own requests check the version of each document.

@@ -13,6 +13,8 @@
 #[allow(clippy::wildcard_enum_match_arm)] // filters are not exhaustive
 mod caller;
 
+use std::borrow::Cow;
+
 use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::CallerTypes;
@@ -20,7 +22,9 @@ use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
 use bonsaidb_core::internal::expr::syntax::Joined;
 use bonsaidb_core::internal::request::change::Subject;
 use bonsaidb_core::internal::request::page::{Page, Selection};
-use bonsaidb_core::internal::request::query::{GroupLevel, Projection, Query, ViewQuery, Yields};
+use bonsaidb_core::internal::request::query::{
+    GroupLevel, Projection, Query, Readability, ViewQuery, Yields,
+};
 use bonsaidb_core::internal::request::write::reads::{ClosureRead, Read, ReadResult, ReadValue};
 use bonsaidb_core::internal::request::write::{Command, Mutation, OperationResult, Write};
 use bonsaidb_core::internal::request::{Request, Response};
@@ -97,9 +101,12 @@ impl<'a> TypeCheck<'a> {
     /// Checks a read that has no entry point of its own, executes it, and checks its answer.
     pub fn request(
         self,
-        request: Request,
+        mut request: Request,
         execute: &dyn Fn(Request) -> Result<Response>,
     ) -> Result<Response> {
+        if let Request::Aggregate(query, _) = &mut request {
+            query.readability = self.readability(query)?;
+        }
         let mut reader = None;
         match &request {
             Request::GetMultiple(collection, _) => reader = Some(self.caller(collection)?),
@@ -127,9 +134,12 @@ impl<'a> TypeCheck<'a> {
     }
 
     /// Checks a selection. Returns the check of its pages, if they need one.
-    pub fn selection(self, selection: &Selection) -> Result<Option<PageCheck>> {
+    pub fn selection(self, selection: &mut Selection) -> Result<Option<PageCheck>> {
         let check = match selection {
-            Selection::Find { query, projection } => self.query(query, Yields::Rows(projection))?,
+            Selection::Find { query, projection } => {
+                query.readability = self.readability(query)?;
+                self.query(query, Yields::Rows(projection))?
+            }
             Selection::Mappings {
                 query,
                 with_documents,
@@ -146,6 +156,14 @@ impl<'a> TypeCheck<'a> {
         Ok(is_needed.then_some(check))
     }
 
+    /// Returns the test that `skip_unreadable` needs for this caller, if any.
+    fn readability(self, query: &Query) -> Result<Option<Readability>> {
+        if !query.skip_unreadable {
+            return Ok(None);
+        }
+        Ok(self.caller(&query.collection)?.into_readability())
+    }
+
     /// Checks a view query, whose answer `has_keys` or not.
     pub fn view(self, query: &ViewQuery, has_keys: bool) -> Result<Caller> {
         let schematic = &self.context.schematic;
@@ -160,16 +178,18 @@ impl<'a> TypeCheck<'a> {
     pub fn closure_read(
         self,
         read: &ClosureRead,
-        execute: &dyn Fn() -> Result<ReadResult>,
+        execute: &dyn Fn(&ClosureRead) -> Result<ReadResult>,
     ) -> Result<ReadResult> {
         let query = match &read.read {
             Read::Query(query) => query,
-            Read::NewIds(collection, _) => return self.caller(collection).and_then(|_| execute()),
+            Read::NewIds(collection, _) => {
+                return self.caller(collection).and_then(|_| execute(read));
+            }
             Read::Documents(keys) => {
                 let runs = keys.chunk_by(|one, next| one.0 == next.0);
                 let callers =
                     runs.map(|run| self.caller(&run[0].0).map(|caller| (caller, run.len())));
-                let (callers, result) = (callers.try_collect_vec()?, execute()?);
+                let (callers, result) = (callers.try_collect_vec()?, execute(read)?);
                 if let ReadValue::Documents(found) = &result.found {
                     let mut found = found.iter();
                     for (caller, count) in callers {
@@ -179,7 +199,16 @@ impl<'a> TypeCheck<'a> {
                 return Ok(result);
             }
         };
-        let (check, result) = (self.query(&query.query, query.output.yields())?, execute()?);
+        let (check, mut read) = (
+            self.query(&query.query, query.output.yields())?,
+            Cow::Borrowed(read),
+        );
+        if let Some(readability) = self.readability(&query.query)?
+            && let Read::Query(query) = &mut read.to_mut().read
+        {
+            query.query.readability = Some(readability);
+        }
+        let result = execute(&read)?;
         if let ReadValue::Page(page) = &result.found {
             check.check(page)?;
         }

@@ -235,9 +235,9 @@ impl<'a> Access<'a> {
 
     /// Reads a whole selection.
     #[inline]
-    pub fn select(&self, selection: Selection) -> Result<Page> {
+    pub fn select(&self, mut selection: Selection) -> Result<Page> {
         if let Some(check) = self.type_check()
-            && let Some(reader) = check.selection(&selection)?
+            && let Some(reader) = check.selection(&mut selection)?
         {
             let page = self.select_visible(selection)?;
             return reader.check(&page).map(|()| page);
@@ -259,8 +259,10 @@ impl<'a> Access<'a> {
     }
 
     /// Opens the cursor of a selection.
-    pub fn scan(&self, selection: Selection) -> Result<Cursor> {
-        let reader = self.type_check().map(|check| check.selection(&selection));
+    pub fn scan(&self, mut selection: Selection) -> Result<Cursor> {
+        let reader = self
+            .type_check()
+            .map(|check| check.selection(&mut selection));
         let reader = reader.transpose()?.flatten();
         let mut cursor = self.engine.housekeeper.repairer.run_once(|| {
             #[cfg(feature = "access")]

@@ -11,6 +11,7 @@ use bonsaidb_core::internal::expr::evaluate::{
     Column, Contents, Evaluator, Numeric, Row, bytes_of,
 };
 use bonsaidb_core::internal::request::page::DamagedDocument;
+use bonsaidb_core::internal::request::query::Readability;
 use bonsaidb_core::serialization::Value;
 use bonsaidb_pot::Dictionary;
 
@@ -21,6 +22,8 @@ use super::suggest::suggestion;
 use crate::documents::{describe_damage, packed};
 use crate::{Error, Result, user_code};
 
+/// The end of an error about an unreadable document. That of a join passes several readers.
+const SKIP_HINT: &str = "; `skip_unreadable` leaves it out";
 /// The evaluation steps that each row of a scan budget allows, and the fewest rows that count.
 pub const STEPS_PER_ROW: u64 = 256;
 pub const STEP_ROWS_MIN: u64 = 100_000;
@@ -284,6 +287,12 @@ impl RowReader {
                 return Ok(false);
             }
         }
+        if let Some(readability) = &execution.bound.query.readability
+            && self.covered.is_some()
+            && let Err(error) = check_readable(execution, id, stored, readability)
+        {
+            return self.skip(execution, id, error);
+        }
         if let Some(part) = wanted.document
             && let Err(error) = self.copy(execution, id, stored, part)
         {
@@ -421,8 +430,9 @@ impl RowReader {
             if is_unreadable
                 && let core::Error::Other { error: message, .. }
                 | core::Error::Storage { message, .. } = &mut error
+                && !message.ends_with(SKIP_HINT)
             {
-                message.push_str("; `skip_unreadable` leaves it out");
+                message.push_str(SKIP_HINT);
             }
             return Err(error.into());
         }
@@ -445,6 +455,21 @@ fn check_size(bytes: usize) -> core::Result<()> {
         ));
     }
     Ok(())
+}
+
+#[cold]
+fn check_readable(
+    execution: &Execution<'_>,
+    id: &[u8],
+    stored: Stored<'_>,
+    Readability(check): &Readability,
+) -> Result<()> {
+    Ok(check(&document(
+        execution,
+        id,
+        stored,
+        DocumentPart::Whole,
+    )?)?)
 }
 
 fn document(

@@ -4,13 +4,14 @@
 //! Document id -> its revision, or zeros if that is damaged, then the reason. A row is written together with the
 //! document's [emitted](super::emitted) row.
 
-use bonsaidb_core::document::{DocumentId, Header, Revision};
-use bonsaidb_core::schema::ViewName;
+use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, Revision};
+use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{Read, Scope, Snapshot, TableId};
 
 use crate::documents::{Packing, packed, push_revision, split_revision};
 use crate::tables::{scan, table_name};
 use crate::views::StoredView;
+use crate::views::mapping::map;
 use crate::views::table_setup::TableRole;
 use crate::{Error, Result};
 
@@ -66,6 +67,26 @@ impl StoredView {
             }
         }
         Ok(found)
+    }
+
+    /// Whether this program can index a document that another one has skipped. Its next update of the view then does so.
+    pub(super) fn can_index(
+        &self,
+        snapshot: &Snapshot,
+        schematic: &Schematic,
+        id: &DocumentId,
+    ) -> bool {
+        let collection = &self.name.collection;
+        let emissions = || {
+            let view = schematic.view_by_name(&self.name).ok()?;
+            let table = snapshot.find_table(&table_name(collection), Scope::Replicated)?;
+            let row = snapshot.get(table, id).ok()??;
+            let packing = Packing::for_reading(snapshot, collection);
+            let stored = packed::document(snapshot, &packing, &row, id.clone()).ok()?;
+            let (header, contents) = (stored.header, stored.contents[..].into());
+            map(view, &self.name, &BorrowedDocument { header, contents }).ok()
+        };
+        emissions().is_some_and(|one| one.key_limit_error(self.layout(), id).is_none())
     }
 }
 

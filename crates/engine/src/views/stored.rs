@@ -185,6 +185,9 @@ impl StoredIndex for StoredView {
             problems.push(detail.to_owned());
         }
         for (header, _) in self.skipped(snapshot)? {
+            if schematic.is_some_and(|schematic| self.can_index(snapshot, schematic, &header.id)) {
+                continue;
+            }
             let id = format_ids(snapshot, collection, &header.id, 1);
             problems.push(format!(
                 "document {id} cannot be read, and is left out; `unreadable_documents` has the \

@@ -9,6 +9,7 @@ mod options;
 #[allow(clippy::module_inception)] // named after its main type
 mod query;
 mod query_key;
+mod readability;
 mod scopes;
 mod search;
 mod snippet;
@@ -23,6 +24,7 @@ pub use id_range::IdRange;
 pub use options::{AccessPolicy, Sort};
 pub use query::{Projection, Query, Yields, values};
 pub use query_key::{QueryKey, SerializedQueryKey};
+pub use readability::Readability;
 pub use scopes::{Branch, FieldKeys, JoinedScopes, ParentLookup, Scopes};
 pub use search::{HitDetails, SearchContext, SearchQuery, SearchResults, SearchStatistics};
 pub use snippet::Snippet;

@@ -1,5 +1,6 @@
 //! `Query`: the serializable form of a query by filter, with all its options.
 
+use super::readability::Readability;
 use super::scopes::{JoinedScopes, Scopes};
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
@@ -49,6 +50,10 @@ pub struct Query {
     #[doc(hidden)]
     #[serde(skip)]
     pub joined_scopes: JoinedScopes,
+    /// The further test of `skip_unreadable`, if the caller has another type than the engine. That engine sets it.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub readability: Option<Readability>,
     /// Whether a list has the expired documents that await their deletion. Only an export in the same process sets it.
     #[doc(hidden)]
     #[serde(skip)]
@@ -75,6 +80,7 @@ impl Query {
             search: None,
             scopes: None,
             joined_scopes: Vec::new(),
+            readability: None,
         }
     }
 

@@ -90,7 +90,7 @@ impl Writer {
             None => self.execute_read(read, wait, rules)?,
             Some(check) => {
                 let begun = Cell::new(None);
-                let checked = check.closure_read(read, &|| {
+                let checked = check.closure_read(read, &|read| {
                     (self.execute_read(read, wait, rules))
                         .inspect(|result| begun.set(result.attempt.clone()))
                 });
