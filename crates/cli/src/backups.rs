@@ -21,8 +21,9 @@ pub(crate) async fn execute(command: BackupCommand, target: &Target) -> Result<(
     run(command, target).await.map_err(|error| {
         if is_restore && exit_code(&error) == ExitCode::from(CONFLICT) {
             return error.context(
-                "the storage already has some of this data (restore into a new folder, or choose \
-                 a database and a new name with `backup restore --only --as`)",
+                "the storage already has some of this data (restore into a new folder, choose \
+                 a database and a new name with `backup restore --only --as`, or discard the \
+                 present data with `--replace`)",
             );
         }
         error

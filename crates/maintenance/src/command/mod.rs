@@ -62,7 +62,7 @@ pub enum BackupCommand {
         /// Restore only this database
         #[cfg_attr(feature = "cli", arg(long, value_name = "DATABASE"))]
         only: Option<String>,
-        /// Restore the state after this transaction; requires history
+        /// Restore the state after this transaction; requires `keep_history`, `--only` and `--as`
         #[cfg_attr(
             feature = "cli",
             arg(

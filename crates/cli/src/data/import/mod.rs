@@ -429,7 +429,9 @@ fn explain(error: Error, failed_request: Option<anyhow::Error>) -> anyhow::Error
             HumanCount(report.stored),
             report.last_row + 1
         ),
-        None if doubt.is_empty() => "This run has stored no documents".to_owned(),
+        None if doubt.is_empty() => {
+            "This run has stored no documents in this collection".to_owned()
+        }
         None => "The first batch may be stored. Continue with --resume".to_owned(),
     };
     problem.detail = format!("{}\n{advice}", problem.detail);

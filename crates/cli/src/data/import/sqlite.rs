@@ -34,8 +34,8 @@ impl Import {
             return Err(failure(
                 USAGE,
                 format!(
-                    "no table has a column `{name}` that takes options. Those of an export take \
-                     none: change them with SQL"
+                    "no table has a column `{name}` that takes options: check its spelling. If \
+                     `export` has written the file, its columns take none: change them with SQL"
                 ),
             ));
         }
