@@ -271,3 +271,49 @@ fn a_validator_does_not_hide_that_raw_bytes_drop_a_protected_field() {
     let stored = After::get(&1, &new).unwrap().unwrap().contents;
     assert_eq!((stored.views, stored.color), (1, color));
 }
+
+#[test]
+fn a_newer_validator_may_clear_a_protected_field() {
+    release!(Before [protect_unknown_fields] {});
+    #[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
+    #[collection(name = "notes", validate = Self::validate, protect_unknown_fields)]
+    #[access(scope = user, read = owner, write = owner)]
+    struct After {
+        user: u64,
+        views: u32,
+        is_checked: bool,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        approval: Option<u32>,
+    }
+    impl After {
+        #[allow(clippy::unnecessary_wraps)] // the signature of a validator
+        fn validate(
+            &mut self,
+            old: Option<&Self>,
+            _: &mut bonsaidb::core::access::Write<'_>,
+        ) -> Result<(), Error> {
+            self.approval = old.is_none().then_some(1);
+            Ok(())
+        }
+    }
+
+    let server = Served::with_rules::<After>(1);
+    let (user, ann) = server.user("ann");
+    let new = ann.database::<After>("work").unwrap();
+    After {
+        user,
+        ..After::default()
+    }
+    .insert_into(&1, &new)
+    .unwrap();
+    let changed = Before {
+        user,
+        views: 1,
+        is_checked: false,
+    };
+    changed
+        .overwrite_into(&1, &ann.database::<Before>("work").unwrap())
+        .unwrap();
+    let stored = After::get(&1, &new).unwrap().unwrap().contents;
+    assert_eq!((stored.views, stored.approval), (1, None));
+}

@@ -178,14 +178,12 @@ impl<'a> CollectionPlanner<'a> {
                 let stored = self.read_existing(plan, &header.id)?;
                 self.check_revision(plan, &header.id, &stored, &header.revision)?;
                 self.check_expiry(contents)?;
-                self.check_raw(plan, &header.id, &stored, contents)?;
                 let (id, found) = (header.id.clone(), header.revision);
                 self.replace_revision(plan, id, &stored, found, first()?, contents)
             }
             Command::Overwrite { id, contents } => match self.read_row(plan, id)? {
                 Some(stored) => {
                     self.check_expiry(contents)?;
-                    self.check_raw(plan, id, &stored, contents)?;
                     self.replace(plan, id.clone(), &stored, first()?, contents)
                 }
                 None => self.insert(plan, id.clone(), first()?, contents),

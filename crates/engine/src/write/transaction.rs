@@ -329,7 +329,9 @@ impl<'a> TransactionPlanner<'a> {
         {
             return Ok(result);
         }
-        self.collections[step.collection as usize].before = step.before;
+        let writes = &mut self.collections[step.collection as usize];
+        writes.check_raw(plan, &operation.command)?;
+        writes.before = step.before;
         self.plan_command(
             plan,
             step.collection,

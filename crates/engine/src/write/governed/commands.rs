@@ -144,6 +144,7 @@ pub(super) fn admit<'c>(
         Command::Overwrite { id, contents } => match checks.read_visible(plan, name, id)? {
             Some(old) => {
                 let contents = rewrite(checks, writes, plan, (id, contents), Some(&old))?;
+                writes.check_raw(plan, command)?;
                 return Ok(Cow::Owned(Command::Update {
                     header: old.header,
                     contents,
@@ -186,6 +187,7 @@ pub(super) fn admit<'c>(
                 Command::Update { contents, .. } => {
                     let contents =
                         rewrite(checks, writes, plan, (&header.id, contents), Some(&old))?;
+                    writes.check_raw(plan, command)?;
                     return Ok(Cow::Owned(Command::Update {
                         header: old.header,
                         contents,
@@ -254,7 +256,6 @@ fn rewrite(
     if old.is_some() {
         let row = writes.read_existing(plan, id)?;
         writes.check_replacement(plan, id, &row, submitted)?;
-        writes.check_raw(plan, id, &row, submitted)?;
     }
     if unknown_to_program(writes, plan, submitted)?.is_empty() {
         return Ok(contents.into());

@@ -9,6 +9,8 @@ use bonsaidb_collections::IteratorExt;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::unknown_fields::FindUnknownFields;
 use bonsaidb_core::internal::catalog::versions;
+use bonsaidb_core::internal::value::types::DocumentType;
+use bonsaidb_core::transaction::Command;
 use bonsaidb_core::{self as core, NewerDocument};
 use bonsaidb_store::Plan;
 
@@ -58,40 +60,57 @@ impl CollectionPlanner<'_> {
         }
     }
 
-    /// Fails if raw `contents` from another program drop protected fields that its type lacks. This program may know them.
-    pub fn check_raw(
-        &self,
-        plan: &Plan<'_>,
-        id: &DocumentId,
-        row: &[u8],
-        contents: &[u8],
-    ) -> Result<()> {
-        let collection = self.collection;
-        let writer = match self.writer {
-            Some(writer)
-                if collection.protected_fields.is_some()
-                    && writer.fingerprint() != collection.document_type.fingerprint() =>
-            {
-                writer
+    /// Fails if the raw bytes that another program submits drop protected fields which its type lacks. This program may know them.
+    #[inline]
+    pub fn check_raw(&self, plan: &mut Plan<'_>, command: &Command) -> Result<()> {
+        let (Some(_), Some(writer)) = (self.collection.protected_fields, self.writer) else {
+            return Ok(());
+        };
+        let (id, contents) = match command {
+            _ if writer.fingerprint() == self.collection.document_type.fingerprint() => {
+                return Ok(());
             }
+            Command::Update { header, contents } => (&header.id, contents),
+            Command::Overwrite { id, contents } => (id, contents),
             _ => return Ok(()),
         };
-        let stored = match packed::document(plan, &collection.packing, row, id.clone()) {
-            // The write repairs the document.
-            Err(error) if error.is_damaged_data() => return Ok(()),
-            stored => stored?.contents,
+        match self.unknown_to_writer(plan, id, writer, contents) {
+            Ok(dropped) if !dropped.is_empty() => {
+                Err(self.refusal(id, [writer.version; 2], dropped))
+            }
+            // The write repairs a damaged document.
+            Err(error) if !error.is_damaged_data() => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the paths that a merge would keep of the stored document, if there is one.
+    #[inline(never)]
+    fn unknown_to_writer(
+        &self,
+        plan: &mut Plan<'_>,
+        id: &DocumentId,
+        writer: &DocumentType,
+        contents: &[u8],
+    ) -> Result<Vec<String>> {
+        let collection = self.collection;
+        let Some(row) = plan.get_guarded(collection.documents, id)? else {
+            return Ok(Vec::new());
         };
-        let recorded = collection.recorded_types(plan)?;
-        let merged = self.with_keeper(&recorded, writer, |keeper| {
+        let stored = packed::document(plan, &collection.packing, &row, id.clone())?.contents;
+        let merged = self.with_keeper(&*collection.recorded_types(plan)?, writer, |keeper| {
             Ok(keeper.replace_by_description(&stored, contents.to_vec()))
         })?;
         let unknown = merged.unknown.into_iter().map(|one| one.path);
-        let dropped: BTreeSet<_> = unknown.chain(merged.lost).chain(merged.misread).collect();
-        if dropped.is_empty() {
-            return Ok(());
-        }
-        let dropped = dropped.into_iter().take(PATHS_MAX).collect_vec();
-        Err(self.refusal(id, [writer.version; 2], dropped))
+        let mut paths: BTreeSet<_> = unknown.chain(merged.lost).chain(merged.misread).collect();
+        paths.retain(|path| {
+            !collection
+                .document_type
+                .removed
+                .iter()
+                .any(|one| one == path)
+        });
+        Ok(paths.into_iter().take(PATHS_MAX).collect_vec())
     }
 
     fn check_version(&self, id: &DocumentId, stored: u16, known: u16) -> Result<()> {
