@@ -14,7 +14,7 @@ use bonsaidb_core::schema::{
     ViewMappedValue, ViewSchema,
 };
 use bonsaidb_local::config::{Builder, StorageConfiguration};
-use bonsaidb_local::{Database, Error, Storage};
+use bonsaidb_local::{Database, Error, IncrementalBackups, Storage};
 use bonsaidb_maintenance::RecoveredDatabase;
 use bonsaidb_store::{DiskFolder, Error as StoreError, Options, Plan, Read, Scope, Store};
 use bonsaidb_testkit::disk::{Random, copy_folder};
@@ -374,6 +374,25 @@ fn change_feeds_see_a_gap_if_documents_are_lost() {
     assert!(matches!(next(0), Err(ChangesError::Trimmed { .. })));
     let paged = Note::all(&db).after(&token).count();
     assert!(matches!(paged, Err(bonsaidb_core::Error::Expired(_))));
+}
+
+#[test]
+fn the_history_stays_on() {
+    let (folder, _) = filled_with(|folder| configuration(folder).keep_history(true));
+    damage_note(&folder.path().join("diary/data.btree"), 600);
+    bonsaidb_maintenance::recover_database(configuration(folder.path()), "diary").unwrap();
+    let storage = Storage::open(configuration(folder.path())).unwrap();
+    let db = storage.database::<Note>("diary").unwrap();
+    let note = Note("new".to_owned()).push_into(&db).unwrap();
+    let before = db.last_transaction_id().unwrap().unwrap();
+    note.delete(&db).unwrap();
+
+    let backups = TempDir::new().unwrap();
+    let repository = IncrementalBackups::new(&storage, backups.path().to_owned());
+    repository.add().unwrap();
+    repository.restore_until("diary", before, "old").unwrap();
+    let old = storage.database::<Note>("old").unwrap();
+    assert_eq!(notes(&old)[&note.header.id], note.contents);
 }
 
 /// The last writes are in the WAL, and not in the damaged file.

@@ -318,6 +318,7 @@ impl Repair<'_> {
             KeyRecord::default().append_to(plan, transactions, meta);
             Ok::<_, Error>(())
         })?;
+        let keeps_history = self.find(HISTORY_TABLE).is_some();
         self.database.transact(|plan| {
             gaps::discard_history(plan, meta)?;
             for table in [TRANSACTIONS_TABLE, IDEMPOTENCY_TABLE, HISTORY_TABLE] {
@@ -327,6 +328,10 @@ impl Repair<'_> {
             }
             Ok::<_, Error>(())
         })?;
+        // Its table is the record of `keep_history`.
+        if keeps_history {
+            self.database.table(HISTORY_TABLE)?;
+        }
         Ok(())
     }
 
