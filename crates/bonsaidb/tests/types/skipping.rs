@@ -4,6 +4,9 @@
 
 use std::time::Duration;
 
+use bonsaidb::core::document::DocumentId;
+use bonsaidb::core::serialization::to_vec;
+use bonsaidb::core::transaction::{Operation, Transaction};
 use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
@@ -116,4 +119,40 @@ fn verify_accepts_what_an_index_has_skipped_during_a_rollback() {
     drop(old);
     let problems = open::<New>(&folder).verify().unwrap();
     assert!(problems.is_empty(), "{problems:?}");
+}
+
+/// Regression: the row was dropped after the limit.
+#[test]
+fn an_unreadable_target_is_an_error() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "runs")]
+    struct Run {
+        #[references(unchecked)]
+        job: Ref<Old>,
+    }
+    #[derive(Debug, Schema)]
+    #[schema(name = "queue", collections = [Old, Run])]
+    struct Queue;
+
+    let folder = tempfile::tempdir().unwrap();
+    let db = open::<Queue>(&folder);
+    let (id, mail) = (
+        DocumentId::from_u64(1),
+        New {
+            rank: 1,
+            cost: 1,
+            kind: NewKind::Mail,
+        },
+    );
+    let raw = Operation::overwrite(Old::collection_name(), id, to_vec(&mail).unwrap());
+    Transaction::from(raw).apply(&db).unwrap();
+    Run { job: Ref::new(1) }.push_into(&db).unwrap();
+    let find = || Run::find(&db).skip_unreadable().include(|run| run.job);
+    for outcome in [
+        find().first().map(drop),
+        find().page(1, None).map(drop),
+        find().stream().unwrap().try_for_each(|row| row.map(drop)),
+    ] {
+        assert!(outcome.unwrap_err().to_string().contains("Mail"));
+    }
 }

@@ -69,7 +69,7 @@ impl StoredView {
         Ok(found)
     }
 
-    /// Whether this program can index a document that another one has skipped. Its next update of the view then does so.
+    /// Whether this program can index a document that another one has skipped. It does so when it next writes the view.
     pub(super) fn can_index(
         &self,
         snapshot: &Snapshot,

@@ -116,18 +116,24 @@ pub(crate) struct Items<T> {
     rows: (SortKeys, usize),
     /// The order of the ids of a list, whose pages have no sort keys.
     list_order: Sort,
-    /// Whether unreadable items are omitted.
+    /// Whether the documents that the engine could not read are omitted.
     skips_unreadable: bool,
+    /// Whether the items that the caller cannot decode are omitted too.
+    drops_undecodable: bool,
     /// The parts of a token besides its position, once a page has arrived.
     template: Option<Token>,
 }
 
 impl<T> Items<T> {
     pub fn new(take: NextItem<T>, selection: &Selection) -> Self {
-        let (start, skips_unreadable) = match selection {
+        let (start, skips_unreadable, drops_undecodable) = match selection {
             // The engine reports a token that is malformed.
-            Selection::Mappings { query, .. } => (query.position().ok().flatten(), false),
-            Selection::Find { query, .. } => (None, query.skip_unreadable),
+            Selection::Mappings { query, .. } => (query.position().ok().flatten(), false, false),
+            Selection::Find { query, projection } => (
+                None,
+                query.skip_unreadable,
+                query.drops_undecodable(projection),
+            ),
         };
         Self {
             cursor: PageCursor::default(),
@@ -137,6 +143,7 @@ impl<T> Items<T> {
             rows: Default::default(),
             list_order: selection.as_list().map_or(Sort::Ascending, |ids| ids.order),
             skips_unreadable,
+            drops_undecodable,
             template: None,
         }
     }
@@ -182,7 +189,7 @@ impl<T> Items<T> {
                 position.count_after(previous);
             }
             (self.last, self.rows.1) = (Some(key), self.cursor.consumed);
-            if item.is_ok() || !self.skips_unreadable {
+            if item.is_ok() || !self.drops_undecodable {
                 return Some(item);
             }
         }

@@ -72,7 +72,7 @@ impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
     /// Returns all rows.
     pub async fn rows(self) -> Result<Vec<T>> {
         let query = self.query;
-        let skips = query.skip_unreadable;
+        let skips = query.drops_undecodable(&self.projection);
         decode_all(
             read_async(&self.connection, query, self.projection).await?,
             self.decode,
@@ -91,7 +91,7 @@ impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
         let mut query = self.query;
         let (pager, skips) = (
             Pager::new(&mut query, size, after.into_token())?,
-            query.skip_unreadable,
+            query.drops_undecodable(&self.projection),
         );
         let mut page = read_async(&self.connection, query, self.projection).await?;
         let next = pager.finish(&mut page);
