@@ -22,8 +22,6 @@ use super::suggest::suggestion;
 use crate::documents::{describe_damage, packed};
 use crate::{Error, Result, user_code};
 
-/// The end of an error about an unreadable document. That of a join passes several readers.
-const SKIP_HINT: &str = "; `skip_unreadable` leaves it out";
 /// The evaluation steps that each row of a scan budget allows, and the fewest rows that count.
 pub const STEPS_PER_ROW: u64 = 256;
 pub const STEP_ROWS_MIN: u64 = 100_000;
@@ -430,9 +428,8 @@ impl RowReader {
             if is_unreadable
                 && let core::Error::Other { error: message, .. }
                 | core::Error::Storage { message, .. } = &mut error
-                && !message.ends_with(SKIP_HINT)
             {
-                message.push_str(SKIP_HINT);
+                message.push_str("; `skip_unreadable` leaves it out");
             }
             return Err(error.into());
         }
