@@ -2,6 +2,7 @@
 //!
 //! Regression: each of these writes succeeded, and erased the field.
 
+use bonsaidb::core::Error;
 use bonsaidb::core::connection::Connection;
 use bonsaidb::core::find::{Findable, UpdateFields};
 use bonsaidb::core::schema::{Collection, SerializedCollection};
@@ -109,6 +110,13 @@ fn protection_refuses_raw_writes_of_an_old_follower_or_client() {
         document.contents = raw().into();
         refused("color", notes.update(&mut document));
         refused("color", notes.overwrite(&mut document));
+        let mut stale = document.clone();
+        stale.header.revision.id += 1;
+        let conflict = notes.update(&mut stale);
+        assert!(
+            matches!(conflict, Err(Error::DocumentConflict(..))),
+            "{conflict:?}"
+        );
         assert_eq!(After::get(&1, new).unwrap().unwrap().contents, NOTE);
 
         // A program that knows the field may leave it out.

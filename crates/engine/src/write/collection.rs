@@ -326,6 +326,22 @@ impl<'a> CollectionPlanner<'a> {
             .ok_or_else(|| not_found(self.collection, id))
     }
 
+    /// Reads the row that a write replaces. If the write expects a revision, the document must have it.
+    #[inline]
+    pub fn read_replaced(
+        &self,
+        plan: &mut Plan<'_>,
+        id: &DocumentId,
+        expected: Option<&Revision>,
+    ) -> Result<Option<Vec<u8>>> {
+        let Some(expected) = expected else {
+            return self.read_row(plan, id);
+        };
+        let stored = self.read_existing(plan, id)?;
+        self.check_revision(plan, id, &stored, expected)?;
+        Ok(Some(stored))
+    }
+
     fn check_revision(
         &self,
         plan: &Plan<'_>,
@@ -362,14 +378,7 @@ impl<'a> CollectionPlanner<'a> {
         contents: &[u8],
         is_relayed: bool,
     ) -> Result<OperationResult> {
-        let stored = match expected {
-            Some(expected) => {
-                let stored = self.read_existing(plan, id)?;
-                self.check_revision(plan, id, &stored, expected)?;
-                Some(stored)
-            }
-            None => self.read_row(plan, id)?,
-        };
+        let stored = self.read_replaced(plan, id, expected)?;
         let contents = self.keep_whole(plan, id, stored.as_deref(), contents)?;
         if let Some(row) = stored.as_ref().filter(|_| is_relayed) {
             self.check_relayed(plan, id, row, &contents)?;

@@ -141,7 +141,7 @@ impl<Cn, C: 'static> AsyncFind<'_, Cn, C> {
 
     /// Omits damaged and undecodable documents, instead of failing. They do not count towards `skip` and `limit`. A count or an
     /// aggregate that need not decode a document may include it, and so may a change that a newer server executes.
-    /// An included document that this program cannot decode may still be an error.
+    /// With `include`, a document that the database passes and this program cannot decode is an error, be it a row or a related one.
     ///
     /// That includes those in which a newer program has renamed a required field. If the field is optional or has a default, the
     /// document decodes, and still fails with `NewerDocument`. Its other fields can then be [selected](Self::select).

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use bonsaidb_collections::IteratorExt;
-use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::internal::catalog::unknown_fields::FindUnknownFields;
 use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::internal::value::types::DocumentType;
@@ -66,15 +66,15 @@ impl CollectionPlanner<'_> {
         let (Some(_), Some(writer)) = (self.collection.protected_fields, self.writer) else {
             return Ok(());
         };
-        let (id, contents) = match command {
+        let (id, revision, contents) = match command {
             _ if writer.fingerprint() == self.collection.document_type.fingerprint() => {
                 return Ok(());
             }
-            Command::Update { header, contents } => (&header.id, contents),
-            Command::Overwrite { id, contents } => (id, contents),
+            Command::Update { header, contents } => (&header.id, Some(&header.revision), contents),
+            Command::Overwrite { id, contents } => (id, None, contents),
             _ => return Ok(()),
         };
-        match self.unknown_to_writer(plan, id, writer, contents) {
+        match self.unknown_to_writer(plan, (id, revision), writer, contents) {
             Ok(dropped) if !dropped.is_empty() => {
                 Err(self.refusal(id, [writer.version; 2], dropped))
             }
@@ -84,17 +84,17 @@ impl CollectionPlanner<'_> {
         }
     }
 
-    /// Returns the paths that a merge would keep of the stored document, if there is one.
+    /// Returns the paths that a merge would keep of the stored document. With a revision, it first fails as an update would.
     #[inline(never)]
     fn unknown_to_writer(
         &self,
         plan: &mut Plan<'_>,
-        id: &DocumentId,
+        (id, revision): (&DocumentId, Option<&Revision>),
         writer: &DocumentType,
         contents: &[u8],
     ) -> Result<Vec<String>> {
         let collection = self.collection;
-        let Some(row) = plan.get_guarded(collection.documents, id)? else {
+        let Some(row) = self.read_replaced(plan, id, revision)? else {
             return Ok(Vec::new());
         };
         let stored = packed::document(plan, &collection.packing, &row, id.clone())?.contents;
