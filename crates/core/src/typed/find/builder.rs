@@ -139,12 +139,14 @@ impl<Cn, C: 'static> AsyncFind<'_, Cn, C> {
         self.with(|query| query.require_index = true)
     }
 
-    /// Omits damaged and undecodable documents, instead of failing. They do not count towards `skip` and `limit`. A count or an
-    /// aggregate that need not decode a document may include it, and so may a change that a newer server executes.
-    /// With `include`, a document that the database passes and this program cannot decode is an error, be it a row or a related one.
+    /// Omits damaged and undecodable documents, instead of failing.
     ///
     /// That includes those in which a newer program has renamed a required field. If the field is optional or has a default, the
     /// document decodes, and still fails with `NewerDocument`. Its other fields can then be [selected](Self::select).
+    ///
+    /// They do not count towards `skip` and `limit`, unless a server cannot tell from the description of this program's type that
+    /// they fail, as with a hand-written `Deserialize`. With `include`, those are errors, and so are undecodable targets.
+    /// A count or an aggregate that need not decode a document may include it, and so may a change that a newer server executes.
     pub fn skip_unreadable(self) -> Self {
         self.with(|query| query.skip_unreadable = true)
     }
