@@ -156,3 +156,80 @@ fn an_unreadable_target_is_an_error() {
         assert!(outcome.unwrap_err().to_string().contains("Mail"));
     }
 }
+
+/// A number that only this program requires to be a multiple of 4. No description tells that.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(try_from = "u32")]
+struct Fourth(u32);
+
+impl TryFrom<u32> for Fourth {
+    type Error = &'static str;
+
+    fn try_from(rank: u32) -> Result<Self, Self::Error> {
+        let is_valid = rank.is_multiple_of(4) || rank < 2;
+        is_valid.then_some(Self(rank)).ok_or("no multiple of 4")
+    }
+}
+
+/// Regression: such documents counted towards the limit, and with `include` they were errors.
+#[test]
+fn a_client_skips_what_only_its_own_code_refuses() {
+    macro_rules! program {
+        ($name:ident, $rank:ty) => {
+            #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+            #[collection(name = "jobs")]
+            #[search(text)]
+            struct $name {
+                rank: $rank,
+                text: String,
+                #[references(unchecked)]
+                next: Ref<$name>,
+            }
+        };
+    }
+    #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+    #[serde(rename = "Fourth")]
+    struct Any(u32);
+    program!(Lax, Any);
+    program!(Strict, Fourth);
+
+    for shards in [1, 3] {
+        let server = Served::with_shards::<Lax>(shards);
+        let (lax, strict) = (server.client::<Lax>(), server.client::<Strict>());
+        for id in 2..=13 {
+            let job = Lax {
+                rank: Any(id),
+                text: "job".to_owned(),
+                next: Ref::new(u64::from(id / 4 * 4)),
+            };
+            job.insert_into(&u64::from(id), &lax).unwrap();
+        }
+        let ids = |jobs: Vec<CollectionDocument<Strict>>| -> Vec<_> {
+            jobs.iter().map(|job| job.header.id).collect()
+        };
+        let find = || Strict::find(&strict).skip_unreadable();
+        assert_eq!(find().first().unwrap().unwrap().header.id, 4);
+        assert_eq!(ids(find().limit(0).documents().unwrap()), [0; 0]);
+        assert_eq!(ids(find().limit(2).documents().unwrap()), [4, 8]);
+        assert_eq!(ids(find().limit(9).documents().unwrap()), [4, 8, 12]);
+
+        let including = |limit| find().limit(limit).include(|job| job.next);
+        let streamed = including(99)
+            .stream()
+            .unwrap()
+            .map(Result::unwrap)
+            .collect();
+        for rows in [including(3).documents().unwrap(), streamed] {
+            let pairs = rows
+                .into_iter()
+                .map(|(job, next)| (job.header.id, next.unwrap().header.id));
+            assert_eq!(pairs.collect::<Vec<_>>(), [(4, 4), (8, 8), (12, 12)]);
+        }
+
+        let search = || Strict::search(&strict, "job").skip_unreadable();
+        let hits = search().limit(2).hits().unwrap();
+        let found = hits.into_iter().map(|hit| hit.document).collect();
+        assert_eq!(ids(found), [4, 8]);
+        assert_eq!(search().first().unwrap().unwrap().document.header.id, 4);
+    }
+}

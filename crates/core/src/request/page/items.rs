@@ -43,6 +43,8 @@ pub(crate) struct PageCursor {
     damaged: VecDeque<DamagedDocument>,
     /// The number of documents consumed.
     pub consumed: usize,
+    /// Whether damaged and undecodable documents are omitted.
+    skips_unreadable: bool,
 }
 
 /// The documents of one include, each of which is decoded at most once.
@@ -62,15 +64,51 @@ impl From<Included> for IncludedCursor {
 }
 
 impl PageCursor {
-    /// Takes the next document, or the damaged one in its place.
+    pub fn new(mut page: Page, skips_unreadable: bool) -> Self {
+        if skips_unreadable {
+            page.damaged.clear();
+        }
+        Self {
+            mappings: page.mappings.into(),
+            documents: page.documents.into(),
+            #[cfg(feature = "search")]
+            is_truncated: page
+                .search
+                .as_ref()
+                .is_some_and(|search| search.is_truncated),
+            #[cfg(feature = "search")]
+            hits: page
+                .search
+                .map(|search| search.hits.into_iter())
+                .unwrap_or_default(),
+            flat: page.flat,
+            included: page.included.into_iter().map(Into::into).collect_vec(),
+            damaged: page.damaged.into(),
+            consumed: 0,
+            skips_unreadable,
+        }
+    }
+
+    /// Takes up to `limit` items. Fails with the first one that is an error.
+    pub fn collect<T>(mut self, take: NextItem<T>, limit: usize) -> Result<Vec<T>> {
+        let mut items = Vec::with_capacity(self.documents.len());
+        while items.len() < limit
+            && let Some((_, item)) = take(&mut self)
+        {
+            items.push(item?);
+        }
+        Ok(items)
+    }
+
+    /// Takes the next document that is not omitted, or the damaged one in its place.
     #[inline]
     pub fn document<T>(
         &mut self,
-        decode: impl FnOnce(&Header, Cow<'_, [u8]>) -> Result<T>,
+        mut decode: impl FnMut(&Header, Cow<'_, [u8]>) -> Result<T>,
     ) -> PositionedItem<T> {
         let owned =
             |document: OwnedDocument| (document.header, Cow::Owned(document.contents.into_vec()));
-        if self
+        while self
             .damaged
             .front()
             .is_none_or(|damaged| damaged.after > self.consumed)
@@ -82,7 +120,9 @@ impl PageCursor {
         {
             self.consumed += 1;
             let decoded = decode(&header, contents);
-            return Some((ItemKey::Document(header.id), decoded));
+            if decoded.is_ok() || !self.skips_unreadable {
+                return Some((ItemKey::Document(header.id), decoded));
+            }
         }
         self.damaged
             .pop_front()
@@ -116,24 +156,17 @@ pub(crate) struct Items<T> {
     rows: (SortKeys, usize),
     /// The order of the ids of a list, whose pages have no sort keys.
     list_order: Sort,
-    /// Whether the documents that the engine could not read are omitted.
     skips_unreadable: bool,
-    /// Whether the items that the caller cannot decode are omitted too.
-    drops_undecodable: bool,
     /// The parts of a token besides its position, once a page has arrived.
     template: Option<Token>,
 }
 
 impl<T> Items<T> {
     pub fn new(take: NextItem<T>, selection: &Selection) -> Self {
-        let (start, skips_unreadable, drops_undecodable) = match selection {
+        let (start, skips_unreadable) = match selection {
             // The engine reports a token that is malformed.
-            Selection::Mappings { query, .. } => (query.position().ok().flatten(), false, false),
-            Selection::Find { query, projection } => (
-                None,
-                query.skip_unreadable,
-                query.drops_undecodable(projection),
-            ),
+            Selection::Mappings { query, .. } => (query.position().ok().flatten(), false),
+            Selection::Find { query, .. } => (None, query.skip_unreadable),
         };
         Self {
             cursor: PageCursor::default(),
@@ -143,56 +176,30 @@ impl<T> Items<T> {
             rows: Default::default(),
             list_order: selection.as_list().map_or(Sort::Ascending, |ids| ids.order),
             skips_unreadable,
-            drops_undecodable,
             template: None,
         }
     }
 
     pub fn fill(&mut self, mut page: Page) {
-        if self.skips_unreadable {
-            page.damaged.clear();
-        }
         let has_rows = page.sort_keys.get(0).is_some();
         if has_rows || self.template.is_none() {
             self.template = Some(page.token(&[]));
         }
         if has_rows {
-            self.rows = (page.sort_keys, 0);
+            self.rows = (std::mem::take(&mut page.sort_keys), 0);
         }
-
-        self.cursor = PageCursor {
-            mappings: page.mappings.into(),
-            documents: page.documents.into(),
-            #[cfg(feature = "search")]
-            is_truncated: page
-                .search
-                .as_ref()
-                .is_some_and(|search| search.is_truncated),
-            #[cfg(feature = "search")]
-            hits: page
-                .search
-                .map(|search| search.hits.into_iter())
-                .unwrap_or_default(),
-            flat: page.flat,
-            included: page.included.into_iter().map(Into::into).collect_vec(),
-            damaged: page.damaged.into(),
-            consumed: 0,
-        };
+        self.cursor = PageCursor::new(page, self.skips_unreadable);
     }
 
     pub fn next(&mut self) -> Option<Result<T>> {
-        loop {
-            let (mut key, item) = (self.take)(&mut self.cursor)?;
-            if let (ItemKey::Mapping(position), Some(ItemKey::Mapping(previous))) =
-                (&mut key, &self.last)
-            {
-                position.count_after(previous);
-            }
-            (self.last, self.rows.1) = (Some(key), self.cursor.consumed);
-            if item.is_ok() || !self.drops_undecodable {
-                return Some(item);
-            }
+        let (mut key, item) = (self.take)(&mut self.cursor)?;
+        if let (ItemKey::Mapping(position), Some(ItemKey::Mapping(previous))) =
+            (&mut key, &self.last)
+        {
+            position.count_after(previous);
         }
+        (self.last, self.rows.1) = (Some(key), self.cursor.consumed);
+        Some(item)
     }
 
     pub fn token(&self) -> String {

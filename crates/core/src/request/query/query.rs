@@ -84,11 +84,6 @@ impl Query {
         }
     }
 
-    /// Whether the caller drops a row that it cannot decode. With includes, the fault may be that of a related document.
-    pub(crate) const fn drops_undecodable(&self, projection: &Projection) -> bool {
-        self.skip_unreadable && !matches!(projection, Projection::Including(..))
-    }
-
     /// Adds a condition to the filter.
     #[must_use]
     pub fn and(mut self, filter: Filter) -> Self {

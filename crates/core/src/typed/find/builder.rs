@@ -11,6 +11,7 @@ use super::{Explanation, PageToken, ResultPage, Select};
 use crate::Result;
 use crate::catalog::other_types::typed_name;
 use crate::expr::syntax::{Filter, Order};
+use crate::request::page::NextItem;
 use crate::request::query::{Projection, Query, values};
 #[cfg(feature = "async")]
 use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
@@ -144,8 +145,9 @@ impl<Cn, C: 'static> AsyncFind<'_, Cn, C> {
     /// That includes those in which a newer program has renamed a required field. If the field is optional or has a default, the
     /// document decodes, and still fails with `NewerDocument`. Its other fields can then be [selected](Self::select).
     ///
-    /// They do not count towards `skip` and `limit`, unless a server cannot tell from the description of this program's type that
-    /// they fail, as with a hand-written `Deserialize`. With `include`, those are errors, and so are undecodable targets.
+    /// They do not count towards `skip` and `limit`. But a server cannot always tell from the description of this program's type
+    /// that a document fails, as with a hand-written `Deserialize`. Such a one counts towards `skip`, the size of a page and the
+    /// limit of a stream. An undecodable target of `include` is an error.
     /// A count or an aggregate that need not decode a document may include it, and so may a change that a newer server executes.
     pub fn skip_unreadable(self) -> Self {
         self.with(|query| query.skip_unreadable = true)
@@ -221,13 +223,10 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
         self,
         fields: impl FnOnce(&'static Root<C>) -> S,
     ) -> AsyncSelect<'a, Cn, S::Output> {
-        AsyncSelect {
-            connection: self.connection,
-            query: self.query,
-            projection: Projection::Fields(fields(root::<C>()).paths()),
-            decode: |row, _, _| S::decode(&values(&row.contents)?),
-            take: |page| page.document(|_, contents| S::decode(&values(&contents)?)),
-        }
+        let projection = Projection::Fields(fields(root::<C>()).paths());
+        self.project(projection, |page| {
+            page.document(|_, contents| S::decode(&values(&contents)?))
+        })
     }
 
     /// Runs the query for its documents, and returns its plan and its counters instead.
@@ -249,12 +248,20 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
     }
 
     fn whole(self) -> AsyncSelect<'a, Cn, CollectionDocument<C>> {
+        self.project(Projection::Documents, collection_document)
+    }
+
+    /// Returns the query of a projection, whose rows `take` decodes.
+    pub(crate) fn project<T>(
+        self,
+        projection: Projection,
+        take: NextItem<T>,
+    ) -> AsyncSelect<'a, Cn, T> {
         AsyncSelect {
             connection: self.connection,
             query: self.query,
-            projection: Projection::Documents,
-            decode: |row, _, _| CollectionDocument::decode(&row.header, &row.contents),
-            take: collection_document,
+            projection,
+            take,
         }
     }
 }

@@ -201,30 +201,17 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static, I: Incl
         self,
         fields: impl FnOnce(&'static Root<C>) -> S,
     ) -> AsyncSelect<'a, Cn, (S::Output, I::Output)> {
-        AsyncSelect {
-            connection: self.find.connection,
-            query: self.find.query,
-            projection: Projection::Including(fields(root::<C>()).paths(), self.includes),
-            decode: |row, all, position| {
-                Ok((
-                    S::decode(&values(&row.contents)?)?,
-                    I::decode(&mut all.iter_mut(), position)?,
-                ))
-            },
-            take: |page| take::<C, I, _>(page, |_, contents| S::decode(&values(contents)?)),
-        }
+        let projection = Projection::Including(fields(root::<C>()).paths(), self.includes);
+        self.find.project(projection, |page| {
+            take::<C, I, _>(page, |_, contents| S::decode(&values(contents)?))
+        })
     }
 
     fn whole(self) -> AsyncSelect<'a, Cn, (CollectionDocument<C>, I::Output)> {
-        AsyncSelect {
-            connection: self.find.connection,
-            query: self.find.query,
-            projection: Projection::Including(Vec::new(), self.includes),
-            decode: |row, all, position| {
-                Ok((row.try_into()?, I::decode(&mut all.iter_mut(), position)?))
-            },
-            take: |page| take::<C, I, _>(page, CollectionDocument::decode),
-        }
+        let projection = Projection::Including(Vec::new(), self.includes);
+        self.find.project(projection, |page| {
+            take::<C, I, _>(page, CollectionDocument::decode)
+        })
     }
 }
 
@@ -232,8 +219,8 @@ fn take<C, I: Includes<C>, T>(
     page: &mut PageCursor,
     decode: fn(&Header, &[u8]) -> Result<T>,
 ) -> PositionedItem<(T, I::Output)> {
-    let position = page.consumed;
     let (key, row) = page.document(|header, contents| decode(header, &contents))?;
+    let position = page.consumed.saturating_sub(1);
     Some((
         key,
         row.and_then(|row| Ok((row, I::decode(&mut page.included.iter_mut(), position)?))),

@@ -1,16 +1,14 @@
 //! The rows of a query by filter: all of them, the first, a page or a stream.
 
-use bonsaidb_collections::IteratorExt;
 use bonsaidb_macros::twin;
 
 use super::connection_ref::ConnectionRef;
 use crate::request::Request;
-use crate::request::page::{IncludedCursor, NextItem, Page};
+use crate::request::page::{NextItem, Page, PageCursor};
 use crate::request::query::{Projection, Query};
 #[cfg(feature = "async")]
 use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
 use crate::typed::connection::{LowLevelConnection, Stream, stream};
-use crate::typed::document::OwnedDocument;
 use crate::{Error, Result};
 
 /// One page of a result.
@@ -52,9 +50,6 @@ impl_page_token! {
     |token: &Option<String>| token.clone().unwrap_or_default();
 }
 
-/// Decodes a row, given the included documents of its page and its position there.
-type Decode<T> = fn(&OwnedDocument, &mut [IncludedCursor], usize) -> Result<T>;
-
 /// A query whose rows are chosen fields, from [`AsyncFind::select`](super::AsyncFind::select). It has the errors of that type.
 #[must_use]
 #[twin(optional)]
@@ -62,7 +57,6 @@ pub struct AsyncSelect<'a, Cn, T> {
     pub(super) connection: ConnectionRef<'a, Cn>,
     pub(super) query: Query,
     pub(super) projection: Projection,
-    pub(super) decode: Decode<T>,
     pub(super) take: NextItem<T>,
 }
 
@@ -70,14 +64,18 @@ pub struct AsyncSelect<'a, Cn, T> {
 #[allow(clippy::missing_errors_doc)] // see the type
 impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
     /// Returns all rows.
-    pub async fn rows(self) -> Result<Vec<T>> {
-        let query = self.query;
-        let skips = query.drops_undecodable(&self.projection);
-        decode_all(
-            read_async(&self.connection, query, self.projection).await?,
-            self.decode,
-            skips,
-        )
+    pub async fn rows(mut self) -> Result<Vec<T>> {
+        let (skips, wanted) = (self.query.skip_unreadable, row_limit(&self.query));
+        loop {
+            let retry = Retry::new(&self.query, &self.projection);
+            let page = read_async(&self.connection, self.query, self.projection).await?;
+            let retry = retry.filter(|retry| retry.is_full(&page));
+            let rows = PageCursor::new(page, skips).collect(self.take, wanted)?;
+            match retry {
+                Some(retry) if rows.len() < wanted => (self.query, self.projection) = retry.widen(),
+                _ => return Ok(rows),
+            }
+        }
     }
 
     /// Returns the first row.
@@ -89,14 +87,12 @@ impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
     /// Returns up to `size` rows after a token, as [`AsyncFind::page`](super::AsyncFind::page) does.
     pub async fn page(self, size: u32, after: impl PageToken) -> Result<ResultPage<T>> {
         let mut query = self.query;
-        let (pager, skips) = (
-            Pager::new(&mut query, size, after.into_token())?,
-            query.drops_undecodable(&self.projection),
-        );
+        let skips = query.skip_unreadable;
+        let pager = Pager::new(&mut query, size, after.into_token())?;
         let mut page = read_async(&self.connection, query, self.projection).await?;
         let next = pager.finish(&mut page);
         Ok(ResultPage {
-            items: decode_all(page, self.decode, skips)?,
+            items: PageCursor::new(page, skips).collect(self.take, usize::MAX)?,
             next,
         })
     }
@@ -108,6 +104,33 @@ impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
         let selection = query.select(self.projection);
         stream::open_async(&*self.connection, selection, self.take).await
     }
+}
+
+/// A copy of a query that skips unreadable documents up to a limit. A server cannot predict every failure to decode, so the
+/// caller may drop rows that have counted. It then reads again with a greater limit, so that the result still has one snapshot.
+struct Retry(Box<(Query, Projection)>);
+
+impl Retry {
+    fn new(query: &Query, projection: &Projection) -> Option<Self> {
+        (query.skip_unreadable && query.limit.is_some())
+            .then(|| Self(Box::new((query.clone(), projection.clone()))))
+    }
+
+    /// Whether the limit may have cut the result.
+    fn is_full(&self, page: &Page) -> bool {
+        page.documents.len() >= row_limit(&self.0.0)
+    }
+
+    fn widen(self) -> (Query, Projection) {
+        let (mut query, projection) = *self.0;
+        query.limit = query.limit.map(|limit| limit.saturating_mul(2));
+        (query, projection)
+    }
+}
+
+fn row_limit(query: &Query) -> usize {
+    let limit = query.limit.and_then(|limit| usize::try_from(limit).ok());
+    limit.unwrap_or(usize::MAX)
 }
 
 /// The reading of one page. It asks for one more row, to learn whether another page follows.
@@ -146,7 +169,7 @@ impl Pager {
     }
 }
 
-pub(crate) fn only_first(mut query: Query) -> Query {
+pub(super) fn only_first(mut query: Query) -> Query {
     query.limit = Some(query.limit.unwrap_or(1).min(1));
     query
 }
@@ -162,16 +185,4 @@ pub(crate) async fn read_async(
         .execute_request(Request::Select(query.select(projection)))
         .await?
         .try_into()
-}
-
-fn decode_all<T>(page: Page, decode: Decode<T>, skips_unreadable: bool) -> Result<Vec<T>> {
-    let mut rows = Vec::with_capacity(page.documents.len());
-    let mut included = page.included.into_iter().map(Into::into).collect_vec();
-    for (position, document) in page.documents.iter().enumerate() {
-        match decode(document, &mut included, position) {
-            Err(_) if skips_unreadable => {}
-            row => rows.push(row?),
-        }
-    }
-    Ok(rows)
 }

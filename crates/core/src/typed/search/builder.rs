@@ -9,13 +9,15 @@ use crate::request::query::SearchQuery;
 use crate::request::query::{Projection, Query};
 #[cfg(feature = "async")]
 use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
-use crate::typed::connection::{LowLevelConnection, Stream, stream};
+use crate::typed::connection::{LowLevelConnection, Stream};
 use crate::typed::field::{Columns, IntoCondition, Orders, Root};
 use crate::typed::find::select;
-use crate::typed::find::select::{Pager, only_first};
-use crate::typed::find::{Aggregates, Explanation, Find, Findable, Grouped, LiveQuery, PageToken};
+use crate::typed::find::select::Pager;
+use crate::typed::find::{
+    Aggregates, Explanation, Find, Findable, Grouped, LiveQuery, PageToken, Select,
+};
 #[cfg(feature = "async")]
-use crate::typed::find::{AsyncFind, AsyncGrouped, AsyncLiveQuery};
+use crate::typed::find::{AsyncFind, AsyncGrouped, AsyncLiveQuery, AsyncSelect};
 use crate::typed::schema::SerializedCollection;
 
 /// The start of a [full-text search](super). Every collection with `#[search(..)]` implements it.
@@ -147,16 +149,12 @@ impl<'a, Cn, C: 'static> AsyncSearch<'a, Cn, C> {
 impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSearch<'a, Cn, C> {
     /// Returns all hits.
     pub async fn hits(self) -> Result<Vec<Hit<C>>> {
-        let query = self.find.query;
-        let skips = query.skip_unreadable;
-        let page = select::read_async(&self.find.connection, query, Projection::Documents).await?;
-        Ok(SearchPage::decode(page, None, skips)?.items)
+        self.whole().rows().await
     }
 
     /// Returns the first hit.
-    pub async fn first(mut self) -> Result<Option<Hit<C>>> {
-        self.find.query = only_first(self.find.query);
-        Ok(self.hits().await?.pop())
+    pub async fn first(self) -> Result<Option<Hit<C>>> {
+        self.whole().first().await
     }
 
     /// Returns up to `size` hits after a token, and the token of the next page. The search must have no limit, and
@@ -177,8 +175,11 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSe
 
     /// Streams the hits from one snapshot, in bounded memory.
     pub async fn stream(self) -> Result<AsyncStream<Hit<C>>> {
-        let selection = self.find.query.select(Projection::Documents);
-        stream::open_async(&*self.find.connection, selection, Hit::take).await
+        self.whole().stream().await
+    }
+
+    fn whole(self) -> AsyncSelect<'a, Cn, Hit<C>> {
+        self.find.project(Projection::Documents, Hit::take)
     }
 
     /// Returns whether the end of the text is ignored. Pages and hits say so themselves; counts and aggregates need this call.

@@ -5,10 +5,8 @@ use std::fmt::{self, Debug};
 use serde::{Serialize, Serializer};
 
 use super::Snippet;
-use crate::request::page::Page;
-use crate::request::page::{PageCursor, PositionedItem};
-use crate::request::query::HitDetails;
-use crate::typed::document::{CollectionDocument, Header};
+use crate::request::page::{Page, PageCursor, PositionedItem};
+use crate::typed::document::CollectionDocument;
 use crate::typed::find::serialization::ReadablePage;
 use crate::typed::schema::SerializedCollection;
 use crate::{Error, Result};
@@ -48,65 +46,36 @@ impl<C: SerializedCollection> Hit<C> {
         self.snippets.iter().find(|snippet| snippet.field == field)
     }
 
-    /// Takes the next hit of a stream.
+    /// Takes the next hit.
     pub(super) fn take(page: &mut PageCursor) -> PositionedItem<Self> {
-        let mut hits = std::mem::take(&mut page.hits);
-        let is_truncated = page.is_truncated;
-        let hit = page.document(|header, contents| {
-            Self::decode(
-                header,
-                &contents,
-                hits.next().ok_or_else(no_score)?,
+        let (start, is_truncated) = (page.consumed, page.is_truncated);
+        let (key, document) =
+            page.document(|header, contents| CollectionDocument::decode(header, &contents))?;
+        let last = (page.consumed - start).checked_sub(1);
+        let details = last.and_then(|last| page.hits.nth(last));
+        let hit = document.and_then(|document| {
+            let details = details.ok_or_else(|| Error::protocol("a hit has no score"))?;
+            Ok(Self {
+                document,
+                score: details.score,
+                snippets: details.snippets,
                 is_truncated,
-            )
+            })
         });
-        page.hits = hits;
-        hit
-    }
-
-    fn decode(
-        header: &Header,
-        contents: &[u8],
-        details: HitDetails,
-        is_truncated: bool,
-    ) -> Result<Self> {
-        Ok(Self {
-            document: CollectionDocument::decode(header, contents)?,
-            score: details.score,
-            snippets: details.snippets,
-            is_truncated,
-        })
+        Some((key, hit))
     }
 }
 
 impl<C: SerializedCollection> SearchPage<Hit<C>> {
     pub(super) fn decode(page: Page, next: Option<String>, skips_unreadable: bool) -> Result<Self> {
-        let results = page.search.unwrap_or_default();
-        if results.hits.len() < page.documents.len() {
-            return Err(no_score());
-        }
-        let hits = page.documents.iter().zip(results.hits);
-        let hits = hits
-            .map(|(document, details)| {
-                Hit::decode(
-                    &document.header,
-                    &document.contents,
-                    details,
-                    results.is_truncated,
-                )
-            })
-            .filter(|hit| hit.is_ok() || !skips_unreadable);
+        let results = page.search.as_deref();
         Ok(Self {
-            items: hits.collect::<Result<_>>()?,
             next,
-            is_truncated: results.is_truncated,
-            is_snapshot_lost: results.is_snapshot_lost,
+            is_truncated: results.is_some_and(|results| results.is_truncated),
+            is_snapshot_lost: results.is_some_and(|results| results.is_snapshot_lost),
+            items: PageCursor::new(page, skips_unreadable).collect(Hit::take, usize::MAX)?,
         })
     }
-}
-
-fn no_score() -> Error {
-    Error::protocol("a hit has no score")
 }
 
 #[derive(Serialize)]
