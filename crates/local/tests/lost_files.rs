@@ -370,3 +370,38 @@ fn a_removed_wal_takes_no_write_and_closing_saves_the_earlier_ones() {
     let db = Database::open::<Note>(configuration).unwrap();
     assert_eq!(Note::all(&db).count().unwrap(), 1);
 }
+
+/// Regression: writes were acknowledged until the next checkpoint.
+#[test]
+#[cfg(unix)]
+fn a_removed_database_file_takes_no_write_and_a_backup_saves_the_earlier_ones() {
+    let plain = |folder: &Path| StorageConfiguration::new(folder);
+    #[cfg(feature = "encryption")]
+    let encrypted = |folder: &Path| {
+        plain(folder).default_encryption_key(bonsaidb_core::document::KeyId::Master)
+    };
+    let all: &[&dyn Fn(&Path) -> _] = &[
+        &plain,
+        #[cfg(feature = "encryption")]
+        &encrypted,
+    ];
+    for (configuration, is_compacted) in all.iter().flat_map(|one| [(one, false), (one, true)]) {
+        let [folder, backup, restored] = [(); 3].map(|()| tempfile::tempdir().unwrap());
+        let db = Database::open::<Note>(configuration(folder.path())).unwrap();
+        Note.push_into(&db).unwrap();
+        if is_compacted {
+            db.compact().unwrap();
+        }
+        Note.push_into(&db).unwrap();
+        fs::remove_file(folder.path().join("default/data.btree")).unwrap();
+        let error = Note.push_into(&db).unwrap_err().to_string();
+        assert!(error.contains("removed while in use"), "{error}");
+
+        db.storage().backup(&backup.path().to_owned()).unwrap();
+        let configuration = plain(restored.path()).with_schema::<Note>().unwrap();
+        let storage = Storage::open(configuration).unwrap();
+        storage.restore(&backup.path().to_owned()).unwrap();
+        let db = storage.database::<Note>("default").unwrap();
+        assert_eq!(Note::all(&db).count().unwrap(), 2);
+    }
+}

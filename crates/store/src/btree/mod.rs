@@ -195,6 +195,11 @@ impl BTreeFile {
         (writer.wal_time, writer.is_replicated) = (time, is_replicated);
     }
 
+    /// Returns whether the file is open, and known to be unlinked.
+    pub(crate) fn is_unlinked(&self) -> bool {
+        self.file.backing().is_ok_and(|file| file.is_unlinked())
+    }
+
     /// Returns the offset after the last page.
     pub(crate) fn end_bytes(&self) -> u64 {
         page::offset_of(lock(&self.writer).tree.commit.blocks)

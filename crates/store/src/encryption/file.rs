@@ -132,6 +132,10 @@ impl Backing for EncryptedFile {
     fn sync(&self) -> io::Result<()> {
         self.file.sync()
     }
+
+    fn is_unlinked(&self) -> bool {
+        self.file.is_unlinked()
+    }
 }
 
 /// Returns the path of a file in `folder` that is encrypted and belongs to a database of a `wanted` name, if there is one.

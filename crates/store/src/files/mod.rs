@@ -222,7 +222,8 @@ impl DatabaseFiles {
         if *is_deleted || self.exists(DATA_FILE)? || self.bytes()? > 0 || self.is_being_deleted()? {
             return Ok(());
         }
-        let source = io::Error::new(io::ErrorKind::NotFound, "it was removed while in use");
+        let text = "it was removed while in use: back the storage up before closing it";
+        let source = io::Error::new(io::ErrorKind::NotFound, text);
         self.io(WRITE, &self.path(DATA_FILE), Err(source))
     }
 

@@ -58,4 +58,8 @@ impl Backing for IncrementalSync {
         self.unsynced_bytes.store(0, Ordering::Relaxed);
         self.file.sync()
     }
+
+    fn is_unlinked(&self) -> bool {
+        self.file.is_unlinked()
+    }
 }

@@ -135,6 +135,10 @@ impl Instance {
                     continue;
                 }
                 self.check_room(&draft, stall.take())?;
+                // The handle is cheaper to ask than the folder. But a compaction unlinks the old file too.
+                if kind == WriteKind::Transaction && head.published.stored.btree.is_unlinked() {
+                    self.checkpointer.files.check_present()?;
+                }
             }
             let changes_tables = draft.catalog.is_some();
             let since = (kind == WriteKind::Transaction).then(Instant::now);
