@@ -233,6 +233,20 @@ fn an_owner_that_could_lose_keys_serves_only_guests_that_accept_it() -> Result {
     Ok(())
 }
 
+#[test]
+fn a_guest_needs_the_history_and_not_the_option() -> Result {
+    let folder = tempdir()?;
+    let keeping = || Database::open::<Task>(shared(&folder).keep_history(true));
+    let owner = open(&folder)?;
+    fails_with("keep_history", keeping());
+    drop(owner);
+
+    drop(keeping()?);
+    let _owner = open(&folder)?;
+    keeping()?;
+    Ok(())
+}
+
 /// `with_validators` panicked in a guest.
 #[test]
 fn a_guest_can_ask_for_the_validators_of_the_owner() -> Result {

@@ -17,7 +17,7 @@ use crate::tables::{META_TABLE, intact_keys, replicated_table};
 use crate::{Error, Result};
 
 /// The table of the history.
-pub const HISTORY_TABLE: &str = "history";
+const HISTORY_TABLE: &str = "history";
 
 /// The key prefix that marks an unreadable before-image.
 const DAMAGED: &str = "~damaged";
@@ -37,6 +37,13 @@ pub fn update(plan: &mut Plan<'_>, setting: Option<bool>) -> Result<()> {
         plan.delete(meta, Segment::key_of(HISTORY_SEGMENTS, segment.last));
     }
     Ok(plan.drop_table(table)?)
+}
+
+/// Deletes all before-images. The history stays enabled, if it is.
+pub fn clear(plan: &mut Plan<'_>) -> Result<()> {
+    let exists = plan.find_table(HISTORY_TABLE, Scope::Replicated).is_some();
+    update(plan, Some(false))?;
+    update(plan, Some(exists))
 }
 
 /// Returns the history table, if history is enabled.

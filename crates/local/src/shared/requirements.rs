@@ -15,6 +15,8 @@ use super::call::Process;
 use crate::config::StorageConfiguration;
 use crate::{Result, Storage, StorageNonBlocking};
 
+const HISTORY: &str = "option `keep_history`";
+
 /// The parts of a schema and the options of a program.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Requirements {
@@ -140,7 +142,7 @@ impl Requirements {
             self.add("immediate `key_value_persistence`".to_owned(), (), 0);
         }
         if configuration.keep_history == Some(true) {
-            self.add("option `keep_history`".to_owned(), (), 0);
+            self.add(HISTORY.to_owned(), (), 0);
         }
         #[cfg(feature = "encryption")]
         if let Some(key) = &configuration.default_encryption_key
@@ -156,7 +158,11 @@ impl Requirements {
             .open_with_schema(name, &self.schema)
             .map_err(|error| explain(owner, error))?;
         let schematic = database.schematic();
-        let own = Self::of(schematic, &owner.state.configuration);
+        let mut own = Self::of(schematic, &owner.state.configuration);
+        // An owner without the option continues a history that exists.
+        if database.state.transaction_log.history.is_some() {
+            own.add(HISTORY.to_owned(), (), 0);
+        }
         for (part @ (name, _), version) in &self.parts {
             match own.parts.get(part) {
                 Some(own) if own >= version => {}

@@ -14,8 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_engine::changes::history::HISTORY_TABLE;
-use bonsaidb_engine::changes::{KeyRecord, TRANSACTIONS_TABLE, gaps};
+use bonsaidb_engine::changes::{KeyRecord, TRANSACTIONS_TABLE, gaps, history};
 use bonsaidb_engine::documents::{Packing, overflow, packed};
 use bonsaidb_engine::idempotency::IDEMPOTENCY_TABLE;
 use bonsaidb_engine::kv::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
@@ -318,20 +317,16 @@ impl Repair<'_> {
             KeyRecord::default().append_to(plan, transactions, meta);
             Ok::<_, Error>(())
         })?;
-        let keeps_history = self.find(HISTORY_TABLE).is_some();
         self.database.transact(|plan| {
             gaps::discard_history(plan, meta)?;
-            for table in [TRANSACTIONS_TABLE, IDEMPOTENCY_TABLE, HISTORY_TABLE] {
+            history::clear(plan)?;
+            for table in [TRANSACTIONS_TABLE, IDEMPOTENCY_TABLE] {
                 if let Some(table) = plan.find_table(table, Scope::Replicated) {
                     plan.drop_table(table)?;
                 }
             }
             Ok::<_, Error>(())
         })?;
-        // Its table is the record of `keep_history`.
-        if keeps_history {
-            self.database.table(HISTORY_TABLE)?;
-        }
         Ok(())
     }
 
