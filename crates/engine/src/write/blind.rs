@@ -9,7 +9,8 @@ use bonsaidb_core::internal::value::types::DocumentType;
 use bonsaidb_core::transaction::{Command, OperationResult};
 use bonsaidb_store::{Plan, Read};
 
-use super::collection::{CollectionPlanner, next_revision};
+use super::collection::CollectionPlanner;
+use super::revisions::next_revision;
 use crate::Result;
 use crate::documents::{overflow, packed};
 

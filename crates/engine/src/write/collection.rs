@@ -1,5 +1,5 @@
-//! The part of a transaction that writes one collection: inserts, updates and deletions with their revision checks,
-//! index updates, change log rows and id assignment.
+//! The part of a transaction that writes one collection: inserts, updates and deletions with their index updates,
+//! change log rows and id assignment.
 //!
 //! It reads the latest admitted state, and adds the rows that its results depend on to the read set.
 
@@ -8,10 +8,8 @@ use std::cell::OnceCell;
 use std::sync::Arc;
 
 use arc_bytes::serde::CowBytes;
-use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, Revision};
-use bonsaidb_core::internal::error::display;
 use bonsaidb_core::internal::expr::evaluate::ChangedFields;
 use bonsaidb_core::internal::request::write::reads::Before;
 use bonsaidb_core::internal::value::types::DocumentType;
@@ -22,6 +20,7 @@ use bonsaidb_store::{Plan, Read, Snapshot};
 use super::Writer;
 use super::charges::{Charges, Payer};
 use super::constraints::{Constraints, Deferred};
+use super::revisions::next_revision;
 use crate::changeset::Changeset;
 use crate::context::Context;
 use crate::documents::IdAssigner;
@@ -266,17 +265,6 @@ impl<'a> CollectionPlanner<'a> {
         Ok(true)
     }
 
-    /// Returns whether a document is stored, but has expired.
-    #[inline]
-    pub fn is_expired(&self, plan: &Plan<'_>, id: &[u8]) -> Result<bool> {
-        let Some(deferred) = &self.deferred else {
-            return Ok(false);
-        };
-        deferred
-            .expired(plan, self.collection)?
-            .map_or(Ok(false), |expired| expired.contains(plan, id))
-    }
-
     /// Deletes a document, given its guarded row.
     pub fn delete(&mut self, plan: &mut Plan<'_>, id: &DocumentId, stored: &[u8]) -> Result<()> {
         self.record_before_image(plan, id, Some(stored))?;
@@ -311,61 +299,6 @@ impl<'a> CollectionPlanner<'a> {
                 .eager
                 .plan(plan, context, collection, write, &mut |_, _, _| Ok(())),
         }
-    }
-
-    /// Reads a document row, and adds it to the read set.
-    fn read_row(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Option<Vec<u8>>> {
-        Ok(plan.get_guarded(self.collection.documents, id)?)
-    }
-
-    /// Like `read_row`, but an absent or expired document is an error.
-    pub fn read_existing(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Vec<u8>> {
-        let is_live = !self.is_expired(plan, id)?;
-        self.read_row(plan, id)?
-            .filter(|_| is_live)
-            .ok_or_else(|| not_found(self.collection, id))
-    }
-
-    /// Reads the row that a write replaces. If the write expects a revision, the document must have it.
-    #[inline]
-    pub fn read_replaced(
-        &self,
-        plan: &mut Plan<'_>,
-        id: &DocumentId,
-        expected: Option<&Revision>,
-    ) -> Result<Option<Vec<u8>>> {
-        let Some(expected) = expected else {
-            return self.read_row(plan, id);
-        };
-        let stored = self.read_existing(plan, id)?;
-        self.check_revision(plan, id, &stored, expected)?;
-        Ok(Some(stored))
-    }
-
-    fn check_revision(
-        &self,
-        plan: &Plan<'_>,
-        id: &DocumentId,
-        stored: &[u8],
-        expected: &Revision,
-    ) -> Result<()> {
-        let revision = || packed::revision(plan, &self.collection.packing, stored, id);
-        // That saves the hash of a small document.
-        if self.is_validated && packed::counter(stored) == Some(expected.id) {
-            debug_assert_eq!(revision()?, *expected);
-            Ok(())
-        } else if revision()? == *expected {
-            Ok(())
-        } else {
-            Err(self.conflict(plan, id.clone(), stored)?)
-        }
-    }
-
-    fn conflict(&self, plan: &Plan<'_>, id: DocumentId, stored: &[u8]) -> Result<Error> {
-        self.context.store.count_conflict();
-        let header = packed::header(plan, &self.collection.packing, stored, id)?;
-        let collection = self.collection.name.clone();
-        Ok(core::Error::DocumentConflict(collection, Box::new(header)).into())
     }
 
     /// Stores a typed value, merged with the stored document.
@@ -583,19 +516,4 @@ impl<'a> CollectionPlanner<'a> {
             header,
         }
     }
-}
-
-pub(super) fn not_found(collection: &Collection, id: &DocumentId) -> Error {
-    core::Error::DocumentNotFound(collection.name.clone(), Box::new(id.clone())).into()
-}
-
-/// Returns the revision after `found`, for contents whose first revision would be `first`.
-pub(super) fn next_revision(id: &DocumentId, found: Revision, first: Revision) -> Result<Revision> {
-    // The two greatest numbers are markers in view entries.
-    let next = found.id.saturating_add(1);
-    if next >= u32::MAX - 1 {
-        let text = format!("document {} has no next revision", display::Id(id));
-        return Err(core::Error::limit_exceeded(text).into());
-    }
-    Ok(Revision { id: next, ..first })
 }

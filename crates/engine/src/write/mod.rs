@@ -34,6 +34,7 @@ mod referrers;
 #[cfg(feature = "replication")]
 mod restore_fence;
 mod restored;
+mod revisions;
 mod step_commit;
 mod steps;
 mod submission;

@@ -18,10 +18,10 @@ use bonsaidb_core::transaction::OperationResult;
 use bonsaidb_store::Plan;
 
 use super::Writer;
-use super::collection::not_found;
 use super::contents::LONG_BYTES;
 use super::head_join::HeadJoin;
 use super::head_query::{HeadQuery, Matcher, check_collection};
+use super::revisions::not_found;
 use super::transaction::{TransactionPlanner, check_natural_id};
 use crate::documents::{Collection, packed};
 use crate::query::scope::parent_lookup;

@@ -14,9 +14,10 @@ use bonsaidb_store::Plan;
 use super::Checks;
 use super::checks::{built, refused};
 use crate::write::charges::Payer;
-use crate::write::collection::{CollectionPlanner, not_found};
+use crate::write::collection::CollectionPlanner;
 use crate::write::contents::LONG_BYTES;
 use crate::write::modify::Modifier;
+use crate::write::revisions::not_found;
 use crate::write::transaction::{Step, TransactionPlanner};
 use crate::{Error, Result};
 
