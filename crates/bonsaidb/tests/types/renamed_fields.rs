@@ -48,7 +48,7 @@ fn ada() -> New {
 
 /// Ada has the id 1, and the new name of the field.
 fn check_reads(db: &impl Connection) {
-    let tel = "`tel` of `private.people`, which has another name in another program, `phone`";
+    let tel = "`tel` of `private.people`, which has another name in another program (`phone`)";
     let find = || Old::find(db);
     refused(tel, Old::get(&1, db));
     refused(tel, Old::get_multiple(&[1, 2], db));

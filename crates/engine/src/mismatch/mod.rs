@@ -356,7 +356,7 @@ fn cause(difference: &Difference, text: &'static str) -> Arc<Cause> {
         field = String::from_utf8_lossy(&field.as_bytes()[..Cause::FIELD_BYTES_MAX]).into_owned();
     }
     let text = match &difference.change {
-        Change::FieldRenamedByWriter(name) => format!("{text}, `{name:.100}`").into(),
+        Change::FieldRenamedByWriter(name) => format!("{text} (`{name:.100}`)").into(),
         _ => text.into(),
     };
     Arc::new(Cause { field, text })

@@ -15,6 +15,10 @@ fn no_column_is_dropped_unless_it_is_ignored() {
         run(&Import::new(), &db, csv),
         "line 2: column `title` has \"a\": the type has no such field",
     );
+    fails(
+        run(&Import::new().rename("title", "txet"), &db, csv),
+        "column `title`, renamed to `txet`, has \"a\": the type has no such field",
+    );
     let import = Import::new().rename("title", "text");
     fails(run(&import, &db, csv), "line 3: column `extra`");
     fails(

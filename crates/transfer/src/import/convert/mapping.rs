@@ -152,7 +152,12 @@ pub(super) fn bad_cell(
     } else {
         ""
     };
+    let former = mapping.former_names.iter().find(|(_, at)| **at == column);
+    let label = match former {
+        Some((former, _)) => format!("`{former}`, renamed to `{name}`,"),
+        None => format!("`{name}`"),
+    };
     invalid(format_args!(
-        "column `{name}` has {cell}: {reason:.500}{advice}"
+        "column {label} has {cell}: {reason:.500}{advice}"
     ))
 }
