@@ -394,8 +394,17 @@ fn a_removed_database_file_takes_no_write_and_a_backup_saves_the_earlier_ones() 
         }
         Note.push_into(&db).unwrap();
         fs::remove_file(folder.path().join("default/data.btree")).unwrap();
-        let error = Note.push_into(&db).unwrap_err().to_string();
-        assert!(error.contains("removed while in use"), "{error}");
+        // One writer's check must not exclude that of another.
+        std::thread::scope(|scope| {
+            for _ in 0..4 {
+                scope.spawn(|| {
+                    for _ in 0..200 {
+                        let error = Note.push_into(&db).unwrap_err().to_string();
+                        assert!(error.contains("removed while in use"), "{error}");
+                    }
+                });
+            }
+        });
 
         db.storage().backup(&backup.path().to_owned()).unwrap();
         let configuration = plain(restored.path()).with_schema::<Note>().unwrap();

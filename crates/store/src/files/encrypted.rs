@@ -10,7 +10,7 @@ use crate::encryption;
 use crate::encryption::MasterKeys;
 use crate::error::{Error, Result, WRITE};
 use crate::fs::{Backing, DATA_FILE, NEXT_FILE, OpenMode};
-use crate::sync::lock;
+use crate::sync::write;
 use crate::wal::Record;
 
 impl DatabaseFiles {
@@ -76,7 +76,7 @@ impl DatabaseFiles {
     /// Rewraps the data keys with the current master key. The caller holds the `file_lock` of an open database, or the
     /// registry slot of a closed one.
     pub(crate) fn renew_keys(&self) -> Result<()> {
-        let _is_deleted = lock(&self.is_deleted);
+        let _is_deleted = write(&self.is_deleted);
         // A pending swap may still be completed, and a pending deletion rolled back.
         for name in [DATA_FILE, NEXT_FILE, DELETED_FILE] {
             if self.exists(name)? {

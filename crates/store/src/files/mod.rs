@@ -16,7 +16,7 @@ mod swap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex, RwLock, Weak};
 
 pub use self::spill::SpillFile;
 use self::swap::Replaced;
@@ -28,7 +28,7 @@ use crate::error::{Error, Result, SYNC, WRITE};
 use crate::fs::{Backing, DATA_FILE, Folder, OpenMode, database_folder, parent};
 use crate::ids::WalTime;
 use crate::memory::MemoryBudget;
-use crate::sync::lock;
+use crate::sync::{lock, write};
 
 /// A database that is being created.
 pub(crate) const NEW_FILE: &str = "data.btree.new";
@@ -54,8 +54,8 @@ pub(crate) struct DatabaseFiles {
     is_encrypted: AtomicBool,
     /// Every file opened and, perhaps, still in use by a snapshot.
     btrees: Mutex<Vec<Weak<BTreeFile>>>,
-    /// Whether the database is deleted, or replaced by a Raft snapshot. Held while its file is replaced or deleted.
-    is_deleted: Mutex<bool>,
+    /// Whether the database is deleted, or replaced by a Raft snapshot. Held exclusively while its file is replaced or deleted.
+    is_deleted: RwLock<bool>,
     /// Held during step 3 of a [swap], so that a search cannot miss both names. The store shares it.
     pub(crate) swap_lock: Arc<Mutex<()>>,
     /// Whether a loss of power may still take the name of the file or its folder.
@@ -78,7 +78,7 @@ impl DatabaseFiles {
             keys,
             is_encrypted: AtomicBool::new(false),
             btrees: Mutex::new(Vec::new()),
-            is_deleted: Mutex::new(false),
+            is_deleted: RwLock::new(false),
             swap_lock: Arc::default(),
             has_unsynced_names: AtomicBool::new(false),
             on_damage: Arc::default(),
@@ -216,7 +216,7 @@ impl DatabaseFiles {
     /// Fails if another process has unlinked the file. Writes to it would succeed, and be lost on close.
     pub(crate) fn check_present(&self) -> Result<()> {
         // A running deletion has renamed the file. It may be waiting for the WAL, and so for the caller.
-        let Ok(is_deleted) = self.is_deleted.try_lock() else {
+        let Ok(is_deleted) = self.is_deleted.try_read() else {
             return Ok(());
         };
         if *is_deleted || self.exists(DATA_FILE)? || self.bytes()? > 0 || self.is_being_deleted()? {
@@ -252,7 +252,7 @@ impl DatabaseFiles {
         unregister: impl FnOnce() -> Result<(), E>,
         is_undecided: impl FnOnce() -> bool,
     ) -> Result<(), E> {
-        let mut is_deleted = lock(&self.is_deleted);
+        let mut is_deleted = write(&self.is_deleted);
         // A leftover replacement would take the place of the file.
         self.settle_swap()?;
         let rename = || self.rename(DATA_FILE, DELETED_FILE);
@@ -303,7 +303,7 @@ impl DatabaseFiles {
 
     /// Replaces the database file by the compacted one. [`finish_swap`](Self::finish_swap) must follow.
     pub(crate) fn install_compacted(&self, is_encrypted: bool) -> Result<Replaced, SwapError> {
-        let is_deleted = lock(&self.is_deleted);
+        let is_deleted = write(&self.is_deleted);
         let old = self.swap(COMPACT_FILE, *is_deleted)?;
         self.is_encrypted.store(is_encrypted, Ordering::Release);
         Ok(old)

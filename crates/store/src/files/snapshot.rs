@@ -7,7 +7,7 @@ use crate::btree::BTreeFile;
 use crate::encryption;
 use crate::error::Result;
 use crate::fs::{IncrementalSync, OpenMode, reclaim};
-use crate::sync::lock;
+use crate::sync::write;
 
 impl DatabaseFiles {
     /// Creates an empty snapshot file.
@@ -41,7 +41,7 @@ impl DatabaseFiles {
 
     /// Replaces the database file by the closed snapshot. Unless that is refused, the caller must close the database.
     pub(crate) fn install_snapshot(&self) -> Result<Replaced, SwapError> {
-        let mut is_deleted = lock(&self.is_deleted);
+        let mut is_deleted = write(&self.is_deleted);
         let swapped = self.swap(SNAPSHOT_FILE, *is_deleted);
         // A running compaction must not bring the old rows back.
         *is_deleted |= !matches!(swapped, Err(SwapError::Refused(_)));

@@ -17,7 +17,7 @@ use std::sync::atomic::Ordering;
 use super::{COMPACT_FILE, DatabaseFiles};
 use crate::error::{Error, Result};
 use crate::fs::{Backing, DATA_FILE, NEXT_FILE, OpenMode, trash_path};
-use crate::sync::lock;
+use crate::sync::{lock, write};
 
 /// The failure of a swap.
 pub(crate) enum SwapError {
@@ -99,7 +99,7 @@ impl DatabaseFiles {
 
     /// Takes steps 3 and 4. After a failure the database is usable, and the next opening takes them.
     pub(crate) fn finish_swap(&self, old: &Replaced) -> Result<()> {
-        let _is_deleted = lock(&self.is_deleted);
+        let _is_deleted = write(&self.is_deleted);
         self.settle_swap().and(self.folder.unlink(&old.0))?;
         self.folder.sync_folder(&self.subfolder)
     }
@@ -107,7 +107,7 @@ impl DatabaseFiles {
     /// Gives the file of the database its usual name, if step 3 was refused.
     #[cfg(feature = "replication")]
     pub(crate) fn restore_name(&self) -> Result<()> {
-        let _is_deleted = lock(&self.is_deleted);
+        let _is_deleted = write(&self.is_deleted);
         self.settle_swap()
     }
 
