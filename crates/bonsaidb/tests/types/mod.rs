@@ -18,3 +18,4 @@ mod renamed_unique;
 mod renamed_variants;
 mod rows;
 mod skipping;
+mod skipping_by_callers;

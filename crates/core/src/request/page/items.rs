@@ -192,13 +192,16 @@ impl<T> Items<T> {
     }
 
     pub fn next(&mut self) -> Option<Result<T>> {
-        let (mut key, item) = (self.take)(&mut self.cursor)?;
+        let taken = (self.take)(&mut self.cursor);
+        // The token also passes omitted rows. An empty page keeps the position in the page before.
+        self.rows.1 = self.rows.1.max(self.cursor.consumed);
+        let (mut key, item) = taken?;
         if let (ItemKey::Mapping(position), Some(ItemKey::Mapping(previous))) =
             (&mut key, &self.last)
         {
             position.count_after(previous);
         }
-        (self.last, self.rows.1) = (Some(key), self.cursor.consumed);
+        self.last = Some(key);
         Some(item)
     }
 

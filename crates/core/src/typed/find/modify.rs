@@ -39,7 +39,8 @@ impl<Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFind<'
     ///
     /// # Errors
     ///
-    /// Those of [`delete`](Self::delete).
+    /// Those of [`delete`](Self::delete). A server cannot foresee that a hand-written `Deserialize` of this program refuses a
+    /// document, so that error comes after the commit. To decode first, read and delete in a closure.
     pub async fn delete_returning(self) -> Result<Vec<CollectionDocument<C>>> {
         decode(&self.modify(Mutation::Delete, true).await?)
     }
@@ -57,7 +58,7 @@ impl<Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFind<'
     ///
     /// # Errors
     ///
-    /// Those of [`update`](Self::update).
+    /// Those of [`update`](Self::update) and of [`delete_returning`](Self::delete_returning).
     pub async fn update_returning(
         self,
         changes: impl FnOnce(&Root<C>) -> FieldUpdate<C>,
