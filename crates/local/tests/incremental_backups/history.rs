@@ -218,6 +218,33 @@ fn only_an_explicit_setting_deletes_the_history() {
 }
 
 #[test]
+fn a_replacing_restore_keeps_the_history_on() {
+    let folder = tempfile::tempdir().unwrap();
+    let [path, full, backups] = ["one", "full", "backups"].map(|name| folder.path().join(name));
+    let storage = Storage::open(configuration(&path).keep_history(true)).unwrap();
+    let db = storage.create_database::<Office>("work", true).unwrap();
+    note("text").push_into(&db).unwrap();
+    storage.close().unwrap();
+
+    let storage = Storage::open(configuration(&path)).unwrap();
+    storage.backup(&full).unwrap();
+    let options = bonsaidb_local::RestoreOptions::default().replace();
+    storage.restore_with(&full, &options).unwrap();
+    let db = storage.database::<Office>("work").unwrap();
+    note("text").push_into(&db).unwrap();
+    let transaction = db.last_transaction_id().unwrap().unwrap();
+    note("text").push_into(&db).unwrap();
+
+    let repository = IncrementalBackups::new(&storage, backups);
+    repository.add().unwrap();
+    repository
+        .restore_until("work", transaction, "old")
+        .unwrap();
+    let old = storage.database::<Office>("old").unwrap();
+    assert_eq!(Note::all(&old).count().unwrap(), 2);
+}
+
+#[test]
 fn unflushed_kv_changes_belong_to_no_transaction() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("one");

@@ -22,12 +22,14 @@ use crate::shards::Part;
 use crate::snapshot_reader::SnapshotReader;
 use crate::{Result, Storage};
 
-/// The shards and the encryption of a database, and the policy of each part.
+/// The shards, the encryption and the history setting of a database, and the policy of each part.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Layout {
     pub shards: u16,
     pub policies: Vec<Policy>,
     pub is_encrypted: bool,
+    #[serde(default)]
+    pub keeps_history: bool,
 }
 
 impl Layout {

@@ -27,6 +27,7 @@ use bonsaidb_core::connection::{ReadLevel, StorageConnection};
 use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::schema::{Schematic, SerializedCollection};
 use bonsaidb_core::transaction::Transaction;
+use bonsaidb_engine::changes::history;
 use bonsaidb_engine::write::IdCounters;
 
 use self::journal::{Entry, Layout};
@@ -337,6 +338,11 @@ impl<T> Restore<'_, T> {
         on_staged(parts[0].state.transaction_log.epoch)?;
         for part in parts {
             part.state.key_value.close()?;
+            if layout.keeps_history {
+                // The next opening finds the table. This engine writes no more.
+                let store = &part.state.store;
+                store.transact(|plan| history::update(plan, Some(true)))?;
+            }
         }
         staged.publish(name, &selected.schema, layout.shards, &layout.policies)?;
         if let Some(cluster) = storage.cluster() {

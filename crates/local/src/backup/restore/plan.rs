@@ -111,14 +111,15 @@ impl Planner<'_> {
         let existing = Source::take(&storage.unrestricted(), name, true, &DamageCounts::new());
         if existing.is_err() {
             let text = "it cannot be read, so only the backup and the configuration decide on its \
-                        encryption";
+                        encryption and history";
             self.options.warn(name, text);
         }
+        let info = existing.as_ref().ok().map(|source| source.info());
         Ok(Some(Layout {
             shards,
             policies: policies.collect(),
-            is_encrypted: recorded.is_encrypted
-                || existing.is_ok_and(|source| source.info().is_encrypted),
+            is_encrypted: recorded.is_encrypted || info.is_some_and(|info| info.is_encrypted),
+            keeps_history: recorded.keeps_history || info.is_some_and(|info| info.has_history),
         }))
     }
 
@@ -156,6 +157,7 @@ impl Planner<'_> {
             shards,
             policies,
             is_encrypted,
+            keeps_history: former.is_some_and(|former| former.keeps_history),
         })
     }
 }
