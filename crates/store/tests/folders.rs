@@ -79,8 +79,9 @@ fn removing_an_open_file_is_reported_and_its_wal_is_kept() {
     let table = database.table("things").unwrap();
     let file = temporary.path().join("test/data.btree");
     let before = std::fs::read(&file).unwrap();
-    std::fs::remove_file(&file).unwrap();
     put(&database, table, b"a", b"1");
+    std::fs::remove_file(&file).unwrap();
+    database.table("more").unwrap_err();
     let error = format!("{:?}", store.close().unwrap_err());
     assert!(error.contains("test/data.btree"), "{error}");
     drop((database, store));
